@@ -174,14 +174,15 @@ libzgrid_core_la_SOURCES += \
     src/core/storage/feeds/poll_wait.c src/core/storage/feeds/range_sums.c src/core/storage/feeds/replica_feed.c \
     src/core/storage/feeds/replica_history.c src/core/storage/feeds/slice_digest.c \
     src/core/storage/feeds/snapshot_reader.c \
+    src/core/storage/budgets/budget.c src/core/storage/budgets/budgets.c \
     src/core/storage/gate/claims.c src/core/storage/gate/gate.c src/core/storage/gate/tickets.c \
     src/core/storage/limits/companion_sweep.c src/core/storage/limits/election_reserve.c \
-    src/core/storage/limits/eviction.c src/core/storage/limits/eviction_debt.c src/core/storage/limits/expiring_room.c \
+    src/core/storage/limits/eviction.c src/core/storage/limits/limit_usage.c src/core/storage/limits/memory_plan.c \
     src/core/storage/limits/followed_maps.c src/core/storage/limits/footprint.c src/core/storage/limits/map_limits.c \
-    src/core/storage/limits/map_review.c src/core/storage/limits/metadata_memory.c src/core/storage/limits/reduction.c \
-    src/core/storage/limits/removal.c src/core/storage/limits/replica_room.c src/core/storage/limits/request_limits.c \
+    src/core/storage/limits/map_review.c src/core/storage/limits/metadata_memory.c src/core/storage/limits/memory_targets.c \
+    src/core/storage/limits/removal.c src/core/storage/limits/request_limits.c \
     src/core/storage/limits/sessions.c src/core/storage/limits/storage_limits.c src/core/storage/limits/storage_maps.c \
-    src/core/storage/maps/budget.c src/core/storage/maps/cache_exemption.c src/core/storage/maps/kept_count.c \
+    src/core/storage/maps/cache_exemption.c src/core/storage/maps/kept_count.c \
     src/core/storage/maps/last_publications.c src/core/storage/maps/missing_keys.c src/core/storage/maps/scan_filter.c \
     src/core/storage/operations/ap_execute.c src/core/storage/operations/exec_guards.c \
     src/core/storage/operations/exec_room.c src/core/storage/operations/history_end.c \

@@ -19,7 +19,7 @@
 #include "actors/pubsub/pubsub_actor.h"
 #include "actors/rebalancer/rebalancer_actor.h"
 #include "actors/router/router_actor.h"
-#include "storage/maps/budget.h"
+#include "storage/budgets/budgets.h"
 #include "client/transport/client_inner.h"
 #include "cluster/health/link_traffic.h"
 #include "host/bridge.h"

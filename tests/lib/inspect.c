@@ -118,7 +118,7 @@ s_verify_limits (storage_t *self)
         usage_t tally = { 0 };
         for (uint32_t local = 0; local < self->local_partitions; local++) {
             const store_t *store = map_store (map, local);
-            assert (!store || (store->tally != NULL) == self->partitions[local].primary.counted);
+            assert (!store || (store->tally != NULL) == self->partitions[local].memory->is_counted);
             tally.entries += store && store->tally && !store->hidden ? store_entries (store) : 0;
             tally.used_bytes += store && store->tally ? store->used_bytes : 0;
             tally.expiring += store && store->tally && !store->hidden ? store->expiring : 0;

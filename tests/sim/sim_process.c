@@ -13,7 +13,7 @@
 #include "sim_ports.h"
 #include "sim_pubsub.h"
 #include "sim_settings.h"
-#include "storage/maps/budget.h"
+#include "storage/budgets/budgets.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  Its clock

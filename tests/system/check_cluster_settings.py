@@ -4,20 +4,25 @@ overrule the others, and `zgrid check` names the difference. A value that all me
 
 SPDX-License-Identifier: MPL-2.0
 """
+import concurrent.futures
+import contextlib
+import itertools
 import signal
+import threading
 import time
 
 from cluster import check, main, say, wait
 from operated import OperatedSite
 
 KEYS = 6000
+NUMBERS = itertools.count()
 
 
 class ConfiguredSite(OperatedSite):
     """Each member reads its memory settings from its own file, so that they can be reloaded."""
 
     def configure(self, name, **memory):
-        memory.setdefault("entries", 100 * KEYS)  # With a limit from the start, a later one is a reduction
+        memory.setdefault("entries", 100 * KEYS)
         with open(self.path(name + ".conf"), "w", encoding="ascii") as file:
             file.write("memory\n" + "".join("    %s = %s\n" % item for item in memory.items()))
 
@@ -115,18 +120,20 @@ def lower_limit_with_safer_policy(site):
     site.expect_all_keys()
 
 
-def plausible_reloads(site):
-    """The members get a lower limit one after another, and each shrinks all of its replicas by the same factor.
+def expect_nearly_full(site, limit):
+    wait("all members evict", lambda: all(site.stat(name, "entries") <= limit for name in site.names), 60)
+    entries = [site.stat(name, "entries") for name in site.names]
+    say("%s of %d entries" % (entries, limit))
+    check(min(entries) >= limit * 0.85, "too much was evicted")
 
-    The later reductions therefore leave the first member about half full, and the cluster with 1.1 times the limit."""
+
+def plausible_reloads(site):
+    """The members get a lower limit one after another, and each spares the partitions that have shrunk already."""
     limit = KEYS // 10
     for name in site.names:
         site.reload(name, policy="lru", entries=limit)
         wait(name + " evicts", lambda name=name: site.stat(name, "entries") <= limit, 60)
-    entries = [site.stat(name, "entries") for name in site.names]
-    check(min(entries) > limit // 3 and max(entries) > limit * 3 // 4, "too much was evicted: %s" % entries)
-    keys = int(site.tool("n1", "size")[1])
-    check(keys > limit * 9 // 10, "only %d keys are left" % keys)
+    expect_nearly_full(site, limit)
 
 
 def refill(site):
@@ -142,6 +149,45 @@ def expect_reduced(site, limit):
     site.wait_balanced("n1")
     wait("all members evict", lambda: all(site.stat(name, "entries") <= limit for name in site.names), 60)
     return int(site.tool("n1", "size")[1])
+
+
+@contextlib.contextmanager
+def writing(site, name):
+    """Stores new keys through that member, and fails if any is rejected."""
+    is_over = threading.Event()
+
+    def write():
+        while not is_over.is_set():
+            with open(site.path("more.tsv"), "w", encoding="ascii") as file:
+                file.writelines("more %d\t%s\n" % (next(NUMBERS), "v" * 500) for _ in range(50))
+            status, text = site.tool(name, "load", site.path("more.tsv"))
+            check(status == 0, "a write was rejected: " + text)
+
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        writer = pool.submit(write)
+        try:
+            yield
+        finally:
+            is_over.set()
+        writer.result()
+
+
+def rolling_changes_under_writes(site):
+    """A full cache gets a lower limit by reloads, and then a lower one again by restarts."""
+    refill(site)
+    for name, other in zip(site.names, "n2 n3 n1".split()):
+        with writing(site, other):
+            site.reload(name, policy="lru", entries=2000)
+            wait(name + " evicts", lambda name=name: site.stat(name, "entries") <= 2000 * 1.03, 60)
+    expect_nearly_full(site, 2000)
+    for name, other in zip(site.names, "n2 n3 n1".split()):
+        with writing(site, other):
+            site.configure(name, policy="lru", entries=1400)
+            site.restart(name)
+            site.wait_balanced(other)
+    with writing(site, "n1"):
+        wait("the cache refills", lambda: all(site.stat(name, "entries") >= 1400 * 0.9 for name in site.names), 60)
+    expect_nearly_full(site, 1400)
 
 
 def reload_while_a_member_stalls(site):
@@ -187,8 +233,8 @@ def member_misses_a_reduction(site):
 def scenario():
     with ConfiguredSite(sets={"cluster.move_rate": 0, "cluster.moves": 8, "cluster.slow_wait": 0}) as site:
         for step in (start, one_member_differs, all_members_reload, small_member_of_a_cache, implausible_reloads,
-                     lower_limit_with_safer_policy, plausible_reloads, reload_while_a_member_stalls,
-                     restart_with_a_lower_limit, member_misses_a_reduction):
+                     lower_limit_with_safer_policy, plausible_reloads, rolling_changes_under_writes,
+                     reload_while_a_member_stalls, restart_with_a_lower_limit, member_misses_a_reduction):
             step(site)
             say(step.__name__)
 

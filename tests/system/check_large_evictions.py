@@ -1,6 +1,6 @@
 #!/usr/bin/python3 -B
 """check_large_evictions: large writes to a full cache succeed on every route while a small writer keeps taking the room.
-They keep their place in a pipeline, and the cache returns to its limit. check_eviction_debt counts the evictions per turn.
+They keep their place in a pipeline, and the cache returns to its limit. check_large_writes counts the evictions per turn.
 
 SPDX-License-Identifier: MPL-2.0
 """

@@ -4,7 +4,7 @@
 #ifndef PRESSURE_H_INCLUDED
 #define PRESSURE_H_INCLUDED
 
-#include "storage/maps/budget.h"
+#include "storage/budgets/budgets.h"
 #include "actors/base/log_fn.h"
 
 typedef struct {

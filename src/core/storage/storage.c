@@ -72,6 +72,7 @@ s_lay_out_partition (partition_t *part, uint8_t *block)
     size_t used = 0;
     part->capture = s_carve (block, &used, partition_capture_size);
     part->transactions = s_carve (block, &used, partition_transactions_size);
+    part->memory = s_carve (block, &used, partition_memory_size);
     part->queues = s_carve (block, &used, partition_queues_size);
     part->journal = s_carve (block, &used, replica_journal_size);
     part->copies = s_carve (block, &used, replica_copies_size);

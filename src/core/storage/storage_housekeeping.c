@@ -7,8 +7,8 @@
 #include "storage/companions/companions.h"
 #include "storage/companions/job_lease.h"
 #include "storage/limits/companion_sweep.h"
+#include "storage/limits/memory_targets.h"
 #include "storage/limits/metadata_memory.h"
-#include "storage/limits/replica_room.h"
 #include "storage/limits/sessions.h"
 #include "storage/limits/storage_limits.h"
 #include "storage/limits/storage_maps.h"
@@ -269,8 +269,7 @@ s_tidy (storage_t *self, uint64_t now)
     log_tail_tick (self, now);
     history_budget_update (self);
     history_end_tick (self, now);
-    bool shrinking = storage_shrink (self, now);
-    shrinking = replica_room_evict (self, now) || shrinking;
+    bool shrinking = memory_targets_tick (self, now);
     bool retrying = replication_ask_for_room (self, now);
     retrying = sessions_expire (self, now) || retrying;
     bool freeing = lazy_work (&self->pool.lazy, S_FREED_PER_TICK);

@@ -199,7 +199,7 @@ TEST (large_writes_are_not_pipelined_while_the_node_is_behind_with_evictions)
     buf_add_text (&input, "\r\nSET c 3\r\n");
     for (int has_debt = 0; has_debt < 2; has_debt++) {
         if (has_debt)
-            budgets_report_eviction_debt (budgets, s_rig.moment.now);
+            budgets_report_waiting_writes (budgets, s_rig.moment.now);
         redis_rig_warm (&s_rig, 0);
         redis_rig_pass (&s_rig, 1);
         ck_assert_uint_eq (s_start (&input), has_debt ? 2 : 4);

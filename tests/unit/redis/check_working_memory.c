@@ -1,6 +1,7 @@
 //  check_working_memory: large commands share a pool, and cause no evictions.
 //  SPDX-License-Identifier: MPL-2.0
 #include "lib/test.h"
+#include "storage/budgets/budget.h"
 #include "redis/node/working_memory.h"
 
 #define MB (UINT64_C (1) << 20)

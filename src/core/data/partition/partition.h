@@ -30,14 +30,11 @@ typedef enum {
 //  What all layers may know about a primary.
 typedef struct {
     uint8_t state; // primary_state_t; see primary_set_state
-    bool counted;  // Its entries count against the limits (storage_limits.c)
     bool awaits_jump; // It is sealed until the view records where its log continues (log_jump.h)
     uint8_t others_count; // The number of its backups
     const struct snapshot_reader *snapshot; // Reads the snapshot for the learner; NULL if none is being added
     migration_info_t move; // The migration to the learner, or the handover of this role; see replica_move
     uint64_t since;        // When it became the primary; another member recorded the earlier accesses
-    bool is_shrinking;  // Another member has asked it to evict (replica_room.h)
-    room_t shrink_to; // The number and memory of its entries at which that ends
 } replica_primary_t;
 
 //  What all layers may know about a backup or a learner.
@@ -48,7 +45,6 @@ typedef struct {
     uint64_t tenure_start;  // The log belongs to that tenure only once it matches up to here
     uint64_t heard_at;      // When it last received a message from the primary
     bool by_number;         // Learner: it remembers removed entries by the numbers of their maps
-    uint64_t no_room_since; // Learner: since when it has waited for evictions; 0: it does not
 } replica_follower_t;
 
 typedef enum {
@@ -83,14 +79,11 @@ typedef struct partition {
     replica_follower_t follower;
     part_jump_t jumps[JUMPS_MAX];      // The last jumps of the log; the newest comes first
     uint64_t keep_until; // Outside the in-sync set: it is dropped after this time if others have all replicas
-    room_t evictable; // As of the last footprint_measure
-    room_t kept;      // The kept entries in maps that evict, which `evictable` leaves out
-    bool is_planned;     // It was in sync when the current reduction was planned (reduction.h)
-    room_t planned_from; // Its `evictable` at that time
     //  Each layer defines its own state, so a new field there concerns no other layer. These pointers are
     //  never NULL, because the states share one allocation with the partition.
     struct partition_capture *capture;           // storage/feeds
     struct partition_transactions *transactions; // storage/commit
+    struct partition_memory *memory;
     struct partition_queues *queues;             // storage/queues
     struct replica_copies *copies;               // storage/commit and storage/replication
     struct replica_journal *journal;             // storage/commit and storage/replication

@@ -12,7 +12,7 @@
 #include "gateway_impl.h"
 #include "commits.h"
 #include "request_impl.h"
-#include "storage/maps/budget.h"
+#include "storage/budgets/budgets.h"
 #include "upstream.h"
 #include "protocol/slot.h"
 
@@ -261,7 +261,7 @@ s_may_evict (const gateway_t *gateway)
 }
 
 //  A write that has to wait for evictions is sent back, which is only safe if nothing follows it. A pipelined
-//  write is stored instead, and adds to the debt (storage/limits/eviction_debt.h). This function keeps that
+//  write is stored instead, and borrows its room (storage/limits/storage_limits.h). This function keeps that
 //  debt bounded: it returns true if the command must run alone.
 static bool
 s_may_store_too_much (const redis_connection_t *connection, const s_call_t *call)

@@ -62,7 +62,7 @@ struct gateway {
     //  Reasons why a write may be refused or delayed (command_order.c)
     uint64_t upgrading_until;  // Until then, other members may still be below the level of collections
     uint64_t disk_fault_until; // Until then, writes are expected to fail with MISCONF
-    bool is_evicting;          // Large writes may have to wait (storage/limits/eviction_debt.h)
+    bool is_evicting;          // Large writes may have to wait (storage/limits/storage_limits.h)
     bool has_evicting_maps;    // Some map has its own eviction policy
     bool lacks_replicas;       // Some partition has too few replicas for the writes of some map
     order_extent_t extents[ORDER_EXTENTS];

@@ -530,8 +530,8 @@ s_report_memory (gateway_t *self)
 uint64_t
 gateway_turn (gateway_t *self)
 {
-    self->is_evicting = budgets_have_eviction_debt (self->context.group->working_memory.budgets,
-                                                    self->context.moment.now);
+    self->is_evicting = budgets_have_waiting_writes (self->context.group->working_memory.budgets,
+                                                     self->context.moment.now);
     uint64_t upstream = upstream_turn (self->parts.upstream, request_reply, self->context.moment.now);
     uint64_t rounds = subscriptions_turn (self->subscriptions, self->context.moment.now);
     rounds = sooner (rounds, subscriptions_turn (self->sentinel_subscriptions, self->context.moment.now));

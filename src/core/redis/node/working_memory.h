@@ -4,7 +4,7 @@
 #ifndef WORKING_MEMORY_H_INCLUDED
 #define WORKING_MEMORY_H_INCLUDED
 
-#include "storage/maps/budget.h"
+#include "storage/budgets/budgets.h"
 
 #define WORKING_MEMORY_SMALL (32U << 10) // Commands that need no more never wait
 

@@ -9,6 +9,7 @@
 #define AP_H_INCLUDED
 
 #include "cluster/membership/peer.h"
+#include "storage/budgets/room_verdict.h"
 #include "storage/maps/scan_filter.h"
 #include "storage/maps/storage_types.h"
 
@@ -27,15 +28,15 @@ typedef struct {
 } ap_config_t;
 
 //  Callbacks. They must not call functions of this file.
-//  What needs room. A pipelined write cannot be sent back (storage/limits/eviction_debt.h).
+//  What needs room. A pipelined write cannot be sent back (storage/limits/storage_limits.h).
 typedef enum { AP_WRITE, AP_PIPELINED_WRITE, AP_MERGE } ap_change_t;
 
 typedef struct {
     void *arg;
     //  Sends a message to a member's storage actor. It may be lost.
     void (*send) (void *arg, node_id_t to, uint32_t actor, const peer_message_t *message);
-    //  Makes room for so much more. Returns NULL, or the reason why there is none. May be NULL itself.
-    const char *(*room) (void *arg, uint64_t entries, uint64_t bytes, ap_change_t change, uint64_t now);
+    //  Makes room for so much more. May be NULL.
+    room_verdict_t (*room) (void *arg, uint64_t entries, uint64_t bytes, ap_change_t change, uint64_t now);
     //  The buffer for a record about a partition for the disk (data/journal_files/journal_block.h). NULL: it
     //  takes no changes now; with `must` it takes this one anyway, unless it has failed. The function is NULL
     //  if nothing is kept.

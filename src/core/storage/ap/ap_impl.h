@@ -242,8 +242,8 @@ bool
 //  The tombstone of an entry that a DESTROY has hidden.
 ap_record_t
     record_bury (const ap_t *self, const ap_record_t *present, uint64_t destroyed);
-//  Returns NULL if the node's limits allow storing it there, and otherwise the reason.
-const char *
+//  Asks whether the node's limits allow storing it there.
+room_verdict_t
 record_make_room (const ap_t *self, const ap_record_t *record, const lookup_t *place, ap_change_t change,
                  uint64_t now);
 typedef enum {

@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "history_budget.h"
 
-#include "storage/maps/budget.h"
+#include "storage/budgets/budgets.h"
 
 void
 history_budget_update (storage_t *storage)

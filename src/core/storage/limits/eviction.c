@@ -26,9 +26,11 @@
 #define S_ADDED_MASK ((UINT64_C (1) << S_LOCAL_SHIFT) - 1)
 
 void
-eviction_open (eviction_t *self, map_t *map, size_t *bytes)
+eviction_open (eviction_t *self, map_t *map, budget_pair_t *budgets, size_t *bytes)
 {
-    *self = (eviction_t) { .map = map, .policy = MAP_POLICY_NONE };
+    *self = (eviction_t) { .map = map, .policy = MAP_POLICY_NONE, .budgets = budgets };
+    self->entries.account.budget = budgets ? &budgets->entries : &self->unshared.entries;
+    self->bytes.account.budget = budgets ? &budgets->bytes : &self->unshared.bytes;
     fifo_init (&self->fresh, bytes);
     ghost_init (&self->ghost, bytes);
 }
@@ -46,6 +48,8 @@ eviction_close (eviction_t *self)
 {
     s_forget (self);
     weights_close (&self->weights);
+    account_close (&self->entries.account);
+    account_close (&self->bytes.account);
 }
 
 void

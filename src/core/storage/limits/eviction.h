@@ -18,6 +18,7 @@
 #ifndef EVICTION_H_INCLUDED
 #define EVICTION_H_INCLUDED
 
+#include "storage/budgets/budget.h"
 #include "storage/maps/map.h"
 #include "data/entries/access_clock.h"
 #include "data/entries/fifo.h"
@@ -36,13 +37,26 @@ typedef struct {
     uint64_t order;      // The lowest is evicted first: access_clock_order, or 0 if it had expired
 } candidate_t;
 
+//  An actor's state for one limit.
+typedef struct {
+    account_t account;
+    uint64_t reported_use; // What the actor used when it made its report
+    //  From the last plan (memory_targets.c)
+    uint64_t owed;         // What its primaries still have to evict by their policy
+    bool is_below_share;   // They hold so little that they should not evict for others
+    uint64_t least_excess; // The lowest value of the current excess,
+    uint64_t progress_at;  // and when it was reached
+    bool is_overdue;       // It has not fallen for a long time
+} limit_t;
+
 typedef struct eviction {
     struct map *map;          // The map; NULL: all maps without an eviction of their own
     uint8_t policy;           // map_policy_t, never MAP_POLICY_NODE
     usage_t all;              // Size of the entries it can choose from
-    portion_t entries, bytes; // Share of the map's limits
-    budget_pair_t *budgets;   // Where the limits are shared with other actors; NULL: they are not
-    uint64_t shared_entries, shared_bytes; // What it has added to budget_t.expiring
+    limit_t entries, bytes;   // The limits of the map, or of the node
+    budget_pair_t *budgets;   // Where they are shared with other actors; NULL: they are not
+    budget_pair_t unshared;   // Used instead in that case
+    uint64_t pressed_until;   // A write has found no room, and the plan remembers that until this time
     weights_t weights;        // Of the maps, by number
     candidate_t pool[EVICTION_POOL];
     unsigned pool_count;
@@ -50,9 +64,9 @@ typedef struct eviction {
     ghost_t ghost;
 } eviction_t;
 
-//  bytes: counter for its memory.
+//  bytes: counter for its memory. `budgets` may be NULL.
 void
-    eviction_open (eviction_t *self, struct map *map, size_t *bytes);
+eviction_open (eviction_t *self, struct map *map, budget_pair_t *budgets, size_t *bytes);
 void
     eviction_close (eviction_t *self);
 

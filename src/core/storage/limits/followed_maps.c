@@ -73,7 +73,7 @@ s_list (storage_t *storage, buf_t *list, uint64_t now)
         if (item.deserves_hints && item.map->idle)
             s_hint (storage, FINDING_FOLLOWED_IDLE, item.map, now);
         item.size = footprint_of_map (storage, item.map);
-        item.order = storage->limits->bytes.share ? item.size.bytes : item.size.entries;
+        item.order = limits_node (storage)->bytes.account.share ? item.size.bytes : item.size.entries;
         buf_add (list, &item, sizeof item);
     }
     if (list->size)
@@ -117,11 +117,11 @@ s_claim (storage_t *storage, room_t room, bool whole)
 
 //  An actor can always have its equal share, and beyond that whatever the others leave.
 static uint64_t
-s_available (const portion_t *portion, uint64_t claimed_by_others)
+s_available (const account_t *account, uint64_t claimed_by_others)
 {
-    if (!portion->share)
+    if (!account->share)
         return S_UNLIMITED;
-    uint64_t whole = portion_most (portion) / S_SHARE, equal = portion->share / S_SHARE;
+    uint64_t whole = account_limit (account) / S_SHARE, equal = account->share / S_SHARE;
     uint64_t left = whole - sooner (whole, claimed_by_others);
     return left > equal ? left : equal;
 }
@@ -153,8 +153,8 @@ static room_t
 s_room_left (const storage_t *storage, room_t used, bool whole)
 {
     const room_t others = s_claimed_by_others (storage, whole);
-    uint64_t entries = s_available (&storage->limits->entries, others.entries);
-    uint64_t bytes = s_available (&storage->limits->bytes, others.bytes);
+    uint64_t entries = s_available (&limits_node (storage)->entries.account, others.entries);
+    uint64_t bytes = s_available (&limits_node (storage)->bytes.account, others.bytes);
     return (room_t) { .entries = entries - sooner (entries, used.entries),
                       .bytes = bytes - sooner (bytes, used.bytes) };
 }
@@ -193,7 +193,7 @@ followed_maps_review (storage_t *storage, uint64_t now)
 {
     struct limits *limits = storage->limits;
     followed_maps_t *self = &limits->followed;
-    bool has_limit = limits->bytes.share || limits->entries.share;
+    bool has_limit = limit_exists (&limits->eviction);
     bool is_needed = histories_were_used (&storage->histories) && (has_limit || limits->idle.shortest);
     if (now < self->due_at)
         return;

@@ -8,10 +8,12 @@
 #include "storage/ap/ap.h"
 #include "storage/maps/kept_count.h"
 #include "limits_impl.h"
+#include "memory_plan.h"
 
 #define S_INTERVAL_MS 50
 #define S_STORES_PER_MS 2000 // With very many maps and partitions, measurements become less frequent
 #define S_KEPT_PER_MS 20     // Each kept entry takes a lookup, so a large number is measured less often
+#define S_DRIFT 16           // An actor reports again when its use has changed by this fraction of its share
 
 static map_policy_t
 s_policy (const storage_t *storage, const map_t *map)
@@ -62,14 +64,6 @@ s_add_map (const storage_t *storage, room_t *sum, const map_t *map, const map_t 
     sum->bytes += bytes > store->queue_bytes ? bytes - store->queue_bytes : 0;
 }
 
-//  Kept entries are never evicted.
-static room_t
-s_without_kept (room_t sum, room_t kept)
-{
-    return (room_t) { .entries = sum.entries - sooner (sum.entries, kept.entries),
-                      .bytes = sum.bytes - sooner (sum.bytes, kept.bytes) };
-}
-
 room_t
 footprint_evictable (storage_t *storage, uint32_t local)
 {
@@ -78,7 +72,7 @@ footprint_evictable (storage_t *storage, uint32_t local)
     for (uint32_t number = 0; (map = map_numbered (storage, number)); number++)
         if (map_store (map, local) && s_evicts (storage, map))
             s_add_map (storage, &sum, map, s_companion (storage, map), local);
-    return s_without_kept (sum, storage->partitions[local].kept);
+    return room_minus (sum, storage->partitions[local].memory->kept);
 }
 
 room_t
@@ -90,23 +84,28 @@ footprint_of_map (storage_t *storage, const map_t *map)
     const map_t *companion = s_companion (storage, map);
     for (uint32_t local = 0; local < storage->local_partitions; local++)
         s_add_map (storage, &sum, map, companion, local);
-    return s_without_kept (sum, map->kept);
+    return room_minus (sum, map->kept);
 }
 
 //  Returns the number of stores that it has visited.
 static uint64_t
 s_measure_partitions (storage_t *storage)
 {
-    uint64_t visited = storage->local_partitions;
+    uint64_t visited = storage->local_partitions + map_count (storage);
+    storage->limits->footprint.has_queues = false;
     for (uint32_t local = 0; local < storage->local_partitions; local++)
-        storage->partitions[local].evictable = (room_t) { 0, 0 };
+        storage->partitions[local].memory->evictable = (room_t) { 0, 0 };
     const map_t *map;
     for (uint32_t number = 0; (map = map_numbered (storage, number)); number++) {
         if (!s_evicts (storage, map))
             continue;
         const map_t *companion = s_companion (storage, map);
-        for (uint32_t local = 0; local < storage->local_partitions; local++)
-            s_add_map (storage, &storage->partitions[local].evictable, map, companion, local);
+        for (uint32_t local = 0; local < storage->local_partitions; local++) {
+            struct partition_memory *memory = storage->partitions[local].memory;
+            const store_t *store = memory->is_counted ? map_store (map, local) : NULL;
+            storage->limits->footprint.has_queues |= store && store->queue_bytes;
+            s_add_map (storage, &memory->evictable, map, companion, local);
+        }
         visited += storage->local_partitions;
     }
     return visited;
@@ -130,8 +129,8 @@ s_measure_kept (storage_t *storage)
         map->kept = (room_t) { 0, 0 };
     for (uint32_t local = 0; local < storage->local_partitions; local++) {
         partition_t *part = &storage->partitions[local];
-        uint32_t records = part->evictable.entries ? part->locks.lapses.count : 0;
-        part->kept = records ? kept_room (storage, part, s_counts_kept) : (room_t) { 0, 0 };
+        uint32_t records = part->memory->evictable.entries ? part->locks.lapses.count : 0;
+        part->memory->kept = records ? kept_room (storage, part, s_counts_kept) : (room_t) { 0, 0 };
         visited += records;
     }
     return visited;
@@ -146,104 +145,230 @@ s_with_tables (const pool_t *pool, uint64_t bytes)
                : 0;
 }
 
-static reduction_basis_t
-s_measure_basis (const storage_t *storage)
+static bool
+s_is_outdated (const partition_t *part)
 {
-    reduction_basis_t basis = { { 0, 0 }, { 0, 0 } };
+    return !replica_is_in_sync (part) && !part->memory->is_growing;
+}
+
+static plan_group_t
+s_group (const storage_t *storage, const partition_t *part)
+{
+    if (part->role == ROLE_PRIMARY)
+        return GROUP_PRIMARIES;
+    return !s_is_outdated (part) && storage_level (storage) >= SIZES_LEVEL ? GROUP_BACKUPS : GROUP_NONE;
+}
+
+//  Sorts the replicas into the groups of the plan, and divides the actor's use into the parts of a report.
+static void
+s_add_up (storage_t *storage)
+{
+    footprint_t *self = &storage->limits->footprint;
+    room_t evictable = { 0, 0 }, unsynced = { 0, 0 };
+    self->evictable = 0;
     for (uint32_t local = 0; local < storage->local_partitions; local++) {
         const partition_t *part = &storage->partitions[local];
-        if (!replica_is_in_sync (part)) {
-            basis.unsynced.entries += storage->tallies[local].entries;
-            basis.unsynced.bytes += storage->tallies[local].used_bytes;
-        } else if (part->role == ROLE_PRIMARY || storage_level (storage) >= SIZES_LEVEL) {
-            basis.reducible.entries += part->evictable.entries;
-            basis.reducible.bytes += part->evictable.bytes;
-        }
+        struct partition_memory *memory = part->memory;
+        memory->is_growing = memory->is_growing && part->role == ROLE_LEARNER;
+        memory->evictable = room_minus (memory->evictable, memory->kept);
+        memory->group = (uint8_t) s_group (storage, part);
+        self->evictable += part->role == ROLE_NONE ? 0 : memory->evictable.bytes;
+        if (memory->group != GROUP_NONE)
+            evictable = room_plus (evictable, memory->evictable);
+        else if (s_is_outdated (part))
+            unsynced = room_plus (
+                unsynced, (room_t) { storage->tallies[local].entries, storage->tallies[local].used_bytes });
     }
-    basis.unsynced.bytes = s_with_tables (&storage->pool, basis.unsynced.bytes);
-    return basis;
+    //  Nearly empty tables do not shrink any further.
+    room_t reducible = { evictable.entries,
+                         sooner (s_with_tables (&storage->pool, evictable.bytes), 2 * evictable.bytes) };
+    unsynced.bytes = s_with_tables (&storage->pool, unsynced.bytes);
+    room_t fixed = room_minus (self->usage, room_plus (reducible, unsynced));
+    self->entries = (budget_report_t) { .reducible = reducible.entries,
+                                        .fixed = fixed.entries,
+                                        .unsynced = unsynced.entries,
+                                        .evictable = evictable.entries };
+    self->bytes = (budget_report_t) { .reducible = reducible.bytes,
+                                      .fixed = fixed.bytes,
+                                      .unsynced = unsynced.bytes,
+                                      .evictable = evictable.bytes };
+}
+
+//  The average size of the evictable entries in all actors, if this one has `own`.
+static double
+s_average (const eviction_t *scope, room_t own)
+{
+    const account_t *entries = &scope->entries.account, *bytes = &scope->bytes.account;
+    own.entries += BUDGET_TOTAL (entries->budget, evictable) - entries->report.evictable;
+    own.bytes += BUDGET_TOTAL (bytes->budget, evictable) - bytes->report.evictable;
+    return own.entries ? (double) own.bytes / (double) own.entries : 0;
 }
 
 static void
-s_publish (_Atomic uint64_t *total, uint64_t before, uint64_t after)
+s_add_replica (budget_report_t *report, plan_group_t group, uint64_t weight)
 {
-    if (after != before)
-        atomic_fetch_add (total, after - before);
+    *(group == GROUP_PRIMARIES ? &report->primaries : &report->backups) += weight;
+    ++*(group == GROUP_PRIMARIES ? &report->primary_count : &report->backup_count);
+}
+
+static void
+s_weigh (storage_t *storage)
+{
+    footprint_t *self = &storage->limits->footprint;
+    double average = s_average (limits_node (storage),
+                                (room_t) { self->entries.evictable, self->bytes.evictable });
+    for (uint32_t local = 0; local < storage->local_partitions; local++) {
+        struct partition_memory *memory = storage->partitions[local].memory;
+        if (memory->group == GROUP_NONE)
+            continue;
+        memory->weight = memory_plan_weight (memory->evictable.bytes, memory->evictable.entries, average);
+        s_add_replica (&self->entries, memory->group, memory->evictable.entries);
+        s_add_replica (&self->bytes, memory->group, memory->weight);
+    }
+}
+
+static room_t
+s_expiring (const eviction_t *scope)
+{
+    return scope->policy == MAP_POLICY_VOLATILE_LRU
+               ? (room_t) { scope->all.expiring, scope->all.expiring_bytes }
+               : (room_t) { 0, 0 };
+}
+
+static void
+s_measure (storage_t *storage, uint64_t now)
+{
+    footprint_t *self = &storage->limits->footprint;
+    eviction_t *node = limits_node (storage);
+    self->earliest_at = now + s_measure_partitions (storage) / S_STORES_PER_MS;
+    self->due_at = self->earliest_at + S_INTERVAL_MS;
+    if (now >= self->kept_due_at)
+        self->kept_due_at = now + s_measure_kept (storage) / S_KEPT_PER_MS;
+    self->usage = limit_usage (storage, node);
+    self->expiring = storage->pool.expiring;
+    self->settings = storage->limits->settings;
+    self->candidates = s_expiring (node);
+    s_add_up (storage);
+    s_weigh (storage);
+    footprint_report (storage, node, now);
 }
 
 void
 footprint_measure (storage_t *storage, uint64_t now)
 {
-    footprint_t *self = &storage->limits->footprint;
-    if (now < self->due_at)
+    if (now >= storage->limits->footprint.due_at)
+        s_measure (storage, now);
+}
+
+//  Without a limit, only what can be evicted is of interest.
+static void
+s_report (eviction_t *scope, limit_t *limit, budget_report_t report, uint64_t settings, uint64_t now)
+{
+    report.starved = limit->is_below_share && now < scope->pressed_until;
+    report.reporters = 1;
+    report.settings = settings;
+    limit->reported_use = report.reducible + report.fixed + report.unsynced;
+    account_report (&limit->account,
+                    limit->account.share ? &report : &(budget_report_t) { .evictable = report.evictable });
+}
+
+//  Under volatile-lru, writes replace evictable entries with others, and must not borrow against entries that
+//  are gone. The tallies show that between two measurements.
+static budget_report_t
+s_corrected (budget_report_t report, uint64_t measured, uint64_t current)
+{
+    uint64_t gone = sooner (measured - sooner (measured, current), report.evictable);
+    report.evictable -= gone;
+    report.reducible -= gone;
+    report.fixed += gone;
+    return report;
+}
+
+static budget_report_t
+s_map_report (const storage_t *storage, uint64_t used, uint64_t evictable, uint64_t weight)
+{
+    return (budget_report_t) { .reducible = evictable,
+                               .fixed = used - evictable,
+                               .evictable = evictable,
+                               .primaries = weight,
+                               .primary_count = storage->limits->primaries };
+}
+
+void
+footprint_report (storage_t *storage, eviction_t *scope, uint64_t now)
+{
+    const footprint_t *self = &storage->limits->footprint;
+    room_t usage = limit_usage (storage, scope), own = s_expiring (scope);
+    if (!scope->map) {
+        s_report (scope, &scope->entries, s_corrected (self->entries, self->candidates.entries, own.entries),
+                  self->settings, now);
+        s_report (scope, &scope->bytes, s_corrected (self->bytes, self->candidates.bytes, own.bytes),
+                  self->settings, now);
         return;
-    const footprint_t before = *self;
-    *self = (footprint_t) { .due_at = now + S_INTERVAL_MS
-                                      + s_measure_partitions (storage) / S_STORES_PER_MS };
-    self->kept_due_at = now < before.kept_due_at ? before.kept_due_at
-                                                 : now + s_measure_kept (storage) / S_KEPT_PER_MS;
-    for (uint32_t local = 0; local < storage->local_partitions; local++) {
-        partition_t *part = &storage->partitions[local];
-        part->evictable = s_without_kept (part->evictable, part->kept);
-        room_t *sum = part->primary.counted        ? &self->primaries
-                      : part->role == ROLE_BACKUP  ? &self->backups
-                      : part->role == ROLE_LEARNER ? &self->learners
-                                                   : NULL;
-        if (!sum)
-            continue;
-        sum->entries += part->evictable.entries;
-        sum->bytes += part->evictable.bytes;
-        self->primary_count += sum == &self->primaries;
-        self->backup_count += sum == &self->backups;
     }
-    self->published = self->primaries.bytes;
-    if (storage_level (storage) >= SIZES_LEVEL)
-        self->published += self->backups.bytes + self->learners.bytes;
-    self->basis = s_measure_basis (storage);
-    if (!storage->config.budgets)
-        return;
-    budget_pair_t *node = budgets_node (storage->config.budgets);
-    s_publish (&node->bytes.evictable, before.published, self->published);
-    s_publish (&node->entries.reducible, before.basis.reducible.entries, self->basis.reducible.entries);
-    s_publish (&node->bytes.reducible, before.basis.reducible.bytes, self->basis.reducible.bytes);
-    s_publish (&node->entries.unsynced, before.basis.unsynced.entries, self->basis.unsynced.entries);
-    s_publish (&node->bytes.unsynced, before.basis.unsynced.bytes, self->basis.unsynced.bytes);
+    own = map_policy_evicts_all (scope->policy) ? usage : own;
+    uint64_t weight = memory_plan_weight (own.bytes, own.entries, s_average (scope, own));
+    s_report (scope, &scope->entries, s_map_report (storage, usage.entries, own.entries, own.entries),
+              scope->policy, now);
+    s_report (scope, &scope->bytes, s_map_report (storage, usage.bytes, own.bytes, weight), scope->policy,
+              now);
+}
+
+bool
+footprint_refresh (storage_t *storage, eviction_t *scope, uint64_t now)
+{
+    const footprint_t *self = &storage->limits->footprint;
+    if (scope->map) {
+        footprint_report (storage, scope, now);
+        return true;
+    }
+    room_t usage = limit_usage (storage, scope);
+    if (now < self->due_at && usage.entries == self->usage.entries && usage.bytes == self->usage.bytes
+        && storage->pool.expiring == self->expiring && storage->limits->settings == self->settings)
+        return true;
+    if (now < self->earliest_at)
+        return false;
+    s_measure (storage, now);
+    return true;
+}
+
+static bool
+s_has_drifted (const limit_t *limit, uint64_t used)
+{
+    uint64_t step = limit->account.share / S_DRIFT;
+    return limit->account.share && used + step - limit->reported_use > 2 * step;
+}
+
+void
+footprint_follow (storage_t *storage, eviction_t *scope, room_t usage, uint64_t now)
+{
+    if (s_has_drifted (&scope->entries, usage.entries) || s_has_drifted (&scope->bytes, usage.bytes)
+        || (!scope->map && storage->limits->settings != storage->limits->footprint.settings))
+        footprint_refresh (storage, scope, now);
+    else if (scope->policy == MAP_POLICY_VOLATILE_LRU)
+        footprint_report (storage, scope, now);
 }
 
 uint64_t
 footprint_actor_evictable (const storage_t *storage)
 {
-    const footprint_t *self = &storage->limits->footprint;
-    return self->primaries.bytes + self->backups.bytes + self->learners.bytes;
+    return storage->limits->footprint.evictable;
 }
 
 uint64_t
 footprint_node_evictable (const storage_t *storage)
 {
-    budgets_t *budgets = storage->config.budgets;
-    return budgets ? atomic_load (&budgets_node (budgets)->bytes.evictable)
-                   : storage->limits->footprint.published;
-}
-
-reduction_basis_t
-footprint_node_basis (const storage_t *storage)
-{
-    if (!storage->config.budgets)
-        return storage->limits->footprint.basis;
-    const budget_pair_t *node = budgets_node (storage->config.budgets);
-    return (reduction_basis_t) {
-        .reducible = { atomic_load (&node->entries.reducible), atomic_load (&node->bytes.reducible) },
-        .unsynced = { atomic_load (&node->entries.unsynced), atomic_load (&node->bytes.unsynced) }
-    };
+    return BUDGET_TOTAL (limits_node (storage)->bytes.account.budget, evictable);
 }
 
 //  Under memory.process, the limit in force stays just below what is used, so it would always seem to fit.
 static uint64_t
 s_reported_bytes (const struct limits *limits)
 {
-    if (!limits->bytes.share)
+    const account_t *account = &limits->eviction.bytes.account;
+    if (!account->share)
         return 0;
-    return limits->fit == FIT_ENOUGH ? portion_most (&limits->bytes) : portion_capacity (&limits->bytes);
+    return limits->fit == FIT_ENOUGH ? account_limit (account) : account_capacity (account);
 }
 
 void
@@ -252,17 +377,16 @@ storage_encode_sizes (storage_t *self, uint64_t now, buf_t *out)
     footprint_measure (self, now);
     const struct ap *ap = self->ap;
     bool with_entries = storage_level (self) >= FEATURE_CLUSTER_SETTINGS;
+    const account_t *entries = &limits_node (self)->entries.account;
     size_limit_t limit = { .bytes = s_reported_bytes (self->limits),
-                           .entries = with_entries && self->limits->entries.share
-                                          ? portion_most (&self->limits->entries)
-                                          : 0 };
+                           .entries = with_entries && entries->share ? account_limit (entries) : 0 };
     sizes_encode_limit (limit, out);
     for (uint32_t local = 0; local < self->local_partitions; local++) {
         const partition_t *part = &self->partitions[local];
         if (!replica_is_in_sync (part))
             continue;
         uint64_t used = self->tallies[local].used_bytes;
-        uint64_t evictable = part->evictable.bytes < used ? part->evictable.bytes : used;
+        uint64_t evictable = sooner (part->memory->evictable.bytes, used);
         uint64_t ap_bytes = ap ? s_with_tables (ap_pool (ap), ap_partition_bytes (ap, local)) : 0;
         partition_size_t size = { .bytes = s_with_tables (&self->pool, used) + ap_bytes,
                                   .kept = s_with_tables (&self->pool, used - evictable) + ap_bytes,

@@ -6,7 +6,6 @@
 #include "base/mem.h"
 #include "protocol/companion_name.h"
 #include "data/partition/intent.h"
-#include "expiring_room.h"
 #include "limits_impl.h"
 
 static void
@@ -42,9 +41,10 @@ s_make_evictor (storage_t *self, map_t *map)
     map->eviction = mem_alloc (sizeof (eviction_t));
     if (!map->eviction)
         return false;
-    eviction_open (map->eviction, map, &self->pool.index_bytes);
-    if (self->config.budgets) // Without memory it keeps to its own share
-        map->eviction->budgets = budgets_join (self->config.budgets, map_name (map));
+    //  If the shared budgets cannot be allocated, the actor keeps to its own share.
+    budget_pair_t *budgets = self->config.budgets ? budgets_join (self->config.budgets, map_name (map))
+                                                  : NULL;
+    eviction_open (map->eviction, map, budgets, &self->pool.index_bytes);
     self->limits->evictors[self->limits->evictors_count++] = map->eviction;
     return true;
 }
@@ -56,16 +56,13 @@ limits_end_map (storage_t *self, map_t *map)
     if (!eviction)
         return;
     s_move_tallies (self, map, &self->limits->eviction);
-    expiring_room_withdraw (self, eviction);
     uint32_t at = 0;
     while (self->limits->evictors[at] != eviction)
         at++;
     self->limits->evictors[at] = self->limits->evictors[--self->limits->evictors_count];
-    portion_set (&eviction->entries, NULL, 0);
-    portion_set (&eviction->bytes, NULL, 0);
+    eviction_close (eviction);
     if (eviction->budgets)
         budgets_leave (self->config.budgets, eviction->budgets);
-    eviction_close (eviction);
     mem_free (eviction);
     map->eviction = NULL;
 }
@@ -78,12 +75,15 @@ s_share (const storage_t *self, uint64_t limit, uint64_t own)
     return limit / all * own + (limit % all * own + all - 1) / all;
 }
 
+//  A removed limit stays in the budget, or an actor that has not heard of that yet would evict everything.
 static void
-s_set_portion (const storage_t *self, portion_t *portion, budget_t *budget, uint64_t limit)
+s_set_limit (const storage_t *self, const eviction_t *eviction, account_t *account, uint64_t limit)
 {
-    if (budget)
-        budget_set (budget, s_share (self, limit, self->limits->node_primaries));
-    portion_set (portion, budget, s_share (self, limit, self->limits->primaries));
+    uint64_t share = s_share (self, limit, self->limits->primaries);
+    uint64_t total = eviction->budgets ? s_share (self, limit, self->limits->node_primaries) : share;
+    if (total)
+        budget_set (account->budget, total);
+    account_set_share (account, share);
 }
 
 bool
@@ -108,9 +108,8 @@ limits_apply (storage_t *self, map_t *map, const map_settings_t *settings)
     s_move_tallies (self, map, eviction);
     if (own) {
         eviction_set_policy (eviction, policy);
-        budget_pair_t *budgets = eviction->budgets;
-        s_set_portion (self, &eviction->entries, budgets ? &budgets->entries : NULL, settings->max_entries);
-        s_set_portion (self, &eviction->bytes, budgets ? &budgets->bytes : NULL, settings->max_bytes);
+        s_set_limit (self, eviction, &eviction->entries.account, settings->max_entries);
+        s_set_limit (self, eviction, &eviction->bytes.account, settings->max_bytes);
     }
     uint8_t notes = policy != MAP_POLICY_S3FIFO ? STORE_NOTES_TIME
                     : settings->idle            ? STORE_NOTES_TIME | STORE_NOTES_HIT

@@ -10,6 +10,12 @@
 #define S_LAG 16      // Measurements of evictable bytes may be behind by this fraction of the limit
 #define S_NOTABLE 10  // Below this fraction of the limit, the metadata is not why a node is full
 
+static account_t *
+s_account (const storage_t *storage)
+{
+    return &limits_node (storage)->bytes.account;
+}
+
 metadata_bytes_t
 metadata_measure (const storage_t *storage)
 {
@@ -30,14 +36,14 @@ metadata_measure (const storage_t *storage)
 static bool
 s_counts (const storage_t *storage)
 {
-    return storage->limits->bytes.share && storage_level (storage) >= FEATURE_MANY_FENCES
+    return s_account (storage)->share && storage_level (storage) >= FEATURE_MANY_FENCES
            && !storage->cluster.restoring;
 }
 
 static uint64_t
 s_configured_limit (const storage_t *storage)
 {
-    return storage->limits->bytes.share * (storage->limits->bytes.budget ? storage->config.actors : 1);
+    return s_account (storage)->share * (storage->config.budgets ? storage->config.actors : 1);
 }
 
 static void
@@ -47,8 +53,8 @@ s_publish (storage_t *storage)
     uint64_t bytes = self->bytes.locks + self->bytes.fences + self->bytes.sessions;
     //  During a restore, every actor has to see the whole excess (s_is_inheriting).
     bytes -= sooner (bytes, METADATA_UNCOUNTED + (storage->cluster.restoring ? 0 : self->bytes.allowance));
-    if (storage->limits->bytes.budget && bytes != self->published)
-        atomic_fetch_add (&storage->limits->bytes.budget->metadata, bytes - self->published);
+    if (bytes != self->published)
+        atomic_fetch_add (&s_account (storage)->budget->metadata, bytes - self->published);
     self->published = bytes;
 }
 
@@ -106,19 +112,17 @@ metadata_follow (storage_t *storage, int64_t left, uint64_t now)
 {
     metadata_memory_t *self = &storage->limits->metadata;
     self->due_at = now + S_INTERVAL_MS;
-    bool measures = storage->limits->bytes.share && storage_level (storage) >= FEATURE_MANY_FENCES;
+    bool measures = s_account (storage)->share && storage_level (storage) >= FEATURE_MANY_FENCES;
     self->bytes = measures ? metadata_measure (storage) : (metadata_bytes_t) { .locks = 0 };
     s_publish (storage);
-    if (storage->limits->bytes.share && s_is_inheriting (storage, left))
+    if (s_account (storage)->share && s_is_inheriting (storage, left))
         s_inherit (storage);
 }
 
 uint64_t
 metadata_node_bytes (const storage_t *storage)
 {
-    budget_t *budget = storage->limits->bytes.budget;
-    return budget ? atomic_load_explicit (&budget->metadata, memory_order_relaxed)
-                  : storage->limits->metadata.published;
+    return atomic_load_explicit (&s_account (storage)->budget->metadata, memory_order_relaxed);
 }
 
 uint64_t
@@ -129,9 +133,21 @@ metadata_excess (const storage_t *storage, int64_t left, uint64_t more)
         return 0;
     //  If memory.process has lowered the limit, that already accounts for the metadata.
     uint64_t configured = s_configured_limit (storage);
-    metadata -= sooner (metadata, configured - sooner (configured, portion_most (&storage->limits->bytes)));
+    metadata -= sooner (metadata, configured - sooner (configured, account_limit (s_account (storage))));
     int64_t excess = (int64_t) (metadata + more) - left;
     return excess > 0 ? (uint64_t) excess : 0;
+}
+
+//  Lowers the room for entries to this much below their present size.
+static void
+s_charge (storage_t *storage, int64_t left, uint64_t bytes)
+{
+    _Atomic uint64_t *charged = &s_account (storage)->budget->metadata_charged;
+    uint64_t before = atomic_load (charged), most = metadata_excess (storage, 0, 0);
+    while (before < most
+           && !atomic_compare_exchange_weak (
+               charged, &before, sooner ((left > (int64_t) before ? (uint64_t) left : before) + bytes, most)))
+        continue;
 }
 
 bool
@@ -142,11 +158,11 @@ metadata_admit_write (storage_t *storage, int64_t left, uint64_t bytes, uint64_t
         return true;
     footprint_measure (storage, now);
     uint64_t lag = eviction_is_active (&storage->limits->eviction)
-                       ? portion_most (&storage->limits->bytes) / S_LAG
+                       ? account_limit (s_account (storage)) / S_LAG
                        : 0;
     if (excess > footprint_node_evictable (storage) + lag)
         return false;
-    storage->limits->metadata.debt += S_REPAYMENT * bytes;
+    s_charge (storage, left, S_REPAYMENT * bytes);
     return true;
 }
 
@@ -170,23 +186,14 @@ metadata_admit_name (storage_t *storage, int64_t left, metadata_kind_t kind, uin
 }
 
 uint64_t
-metadata_take_debt (storage_t *storage, int64_t left)
+metadata_charged (storage_t *storage)
 {
-    budget_t *budget = storage->limits->bytes.budget;
-    uint64_t debt = storage->limits->metadata.debt;
-    storage->limits->metadata.debt = 0;
-    if (budget && atomic_load_explicit (&budget->metadata_debt, memory_order_relaxed))
-        debt += atomic_exchange (&budget->metadata_debt, 0);
-    return debt ? sooner (debt, metadata_excess (storage, left, 0)) : 0;
-}
-
-void
-metadata_defer_debt (storage_t *storage, uint64_t bytes, bool can_evict)
-{
-    if (can_evict || !storage->limits->bytes.budget)
-        storage->limits->metadata.debt += bytes;
-    else
-        atomic_fetch_add (&storage->limits->bytes.budget->metadata_debt, bytes);
+    _Atomic uint64_t *charged = &s_account (storage)->budget->metadata_charged;
+    uint64_t bytes = atomic_load_explicit (charged, memory_order_relaxed);
+    uint64_t most = bytes ? metadata_excess (storage, 0, 0) : 0;
+    if (bytes > most)
+        atomic_store (charged, most);
+    return sooner (bytes, most);
 }
 
 bool

@@ -30,7 +30,6 @@ typedef struct {
     metadata_bytes_t bytes; // The last measurement, plus what was admitted since
     uint64_t due_at;        // Of the next measurement
     uint64_t published;     // This actor's part of the node's total
-    uint64_t debt;          // Bytes to evict for writes that were admitted without room
 } metadata_memory_t;
 
 struct storage;
@@ -70,12 +69,10 @@ bool
 metadata_admit_name (struct storage *storage, int64_t left, metadata_kind_t kind, uint64_t bytes,
                      uint64_t now);
 
-//  Returns the bytes that this actor should evict now. Pass what remains of them to metadata_defer_debt,
-//  which leaves it to the other actors if this one has nothing to evict.
+//  The part of the node's metadata that the entries have to make room for. It grows with each write that was
+//  admitted without room, and the plan subtracts it from the limit.
 uint64_t
-metadata_take_debt (struct storage *storage, int64_t left);
-void
-metadata_defer_debt (struct storage *storage, uint64_t bytes, bool can_evict);
+metadata_charged (struct storage *storage);
 
 //  True if this actor adds anything to the node's total.
 bool

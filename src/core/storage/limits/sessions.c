@@ -48,8 +48,8 @@ s_have_room (const op_context_t *call)
     if (excess == 0 || dedup_is_open (sessions, call->request_key.session)
         || metadata_admit_write (self, left, S_SESSION_BYTES, now))
         return true;
-    return excess <= portion_most (&self->limits->bytes) / S_OVERDRAFT || !s_only_stores (call->request)
-           || limits_have_grace (self, -(int64_t) excess, now);
+    return excess <= account_limit (&limits_node (self)->bytes.account) / S_OVERDRAFT
+           || !s_only_stores (call->request) || excess <= budgets_grace (self->config.budgets, now);
 }
 
 bool

@@ -4,21 +4,22 @@
 
 #include "base/fault_rules.h"
 #include "base/mem.h"
+#include "cluster/view/sizes.h"
+#include "monitoring/statistics/stats.h"
 #include "protocol/feature.h"
-#include "storage/ap/ap.h"
-#include "storage/commit/intents.h"
-#include "companion_sweep.h"
-#include "expiring_room.h"
 #include "limits_impl.h"
+#include "memory_plan.h"
+#include "memory_targets.h"
 
 const size_t limits_state_size = sizeof (struct limits);
+const size_t partition_memory_size = sizeof (struct partition_memory);
 
 //  Adds or subtracts the entries of a partition when this actor becomes its primary or ceases to be.
 static void
 s_count_partition (storage_t *self, uint32_t local, bool count)
 {
     directory_t *directory = map_directory (self);
-    self->partitions[local].primary.counted = count;
+    self->partitions[local].memory->is_counted = count;
     for (uint32_t number = 0; directory && number < directory->count; number++) {
         map_t *map = directory->slots[directory->room + number];
         store_t *store = map_store (map, local);
@@ -36,6 +37,9 @@ s_follow_policy (storage_t *self)
     bool is_own = agreed == MAP_POLICY_NODE || map_policy_keeps_more (self->config.policy, agreed)
                   || LEFT_OUT (agreed_policy);
     eviction_set_policy (&self->limits->eviction, is_own ? self->config.policy : agreed);
+    uint64_t version = self->cluster.view ? self->cluster.view->version : 0;
+    self->limits->settings = (uint64_t) self->limits->eviction.policy << 32 ^ version;
+    self->limits->footprint.due_at = 0;
     return self->limits->eviction.policy != before;
 }
 
@@ -56,7 +60,7 @@ limits_refresh (storage_t *self)
     for (uint32_t local = 0; local < self->local_partitions; local++) {
         bool primary = self->partitions[local].role == ROLE_PRIMARY;
         self->limits->primaries += primary;
-        if (primary != self->partitions[local].primary.counted)
+        if (primary != self->partitions[local].memory->is_counted)
             s_count_partition (self, local, primary);
     }
     self->limits->node_primaries = 0;
@@ -75,24 +79,30 @@ limits_refresh (storage_t *self)
 }
 
 static void
-s_set_node_portions (storage_t *self)
+s_set_node_limits (storage_t *self)
 {
-    budget_pair_t *node = self->config.budgets ? budgets_node (self->config.budgets) : NULL;
-    portion_set (&self->limits->entries, node ? &node->entries : NULL, self->config.entries_limit);
-    portion_set (&self->limits->bytes, node ? &node->bytes : NULL, self->config.memory_limit);
+    eviction_t *node = limits_node (self);
+    if (!node->budgets) {
+        budget_set (&node->unshared.entries, self->config.entries_limit);
+        budget_set (&node->unshared.bytes, self->config.memory_limit);
+    }
+    account_set_share (&node->entries.account, self->config.entries_limit);
+    account_set_share (&node->bytes.account, self->config.memory_limit);
 }
 
 void
 limits_open (storage_t *self)
 {
-    eviction_open (&self->limits->eviction, NULL, &self->pool.index_bytes);
-    eviction_set_policy (&self->limits->eviction, self->config.policy);
+    budgets_t *budgets = self->config.budgets;
+    eviction_open (limits_node (self), NULL, budgets ? budgets_node (budgets) : NULL,
+                   &self->pool.index_bytes);
+    s_follow_policy (self);
     self->limits->fit = self->config.member ? FIT_UNCHECKED : FIT_ENOUGH;
     self->limits->primaries = self->local_partitions;
     self->limits->node_primaries = self->config.partitions;
-    s_set_node_portions (self);
+    s_set_node_limits (self);
     for (uint32_t local = 0; local < self->local_partitions; local++)
-        self->partitions[local].primary.counted = true;
+        self->partitions[local].memory->is_counted = true;
 }
 
 void
@@ -101,9 +111,7 @@ limits_close (storage_t *self)
     while (self->limits->evictors_count)
         limits_end_map (self, self->limits->evictors[0]->map);
     mem_free (self->limits->evictors);
-    portion_set (&self->limits->entries, NULL, 0);
-    portion_set (&self->limits->bytes, NULL, 0);
-    expiring_room_withdraw (self, &self->limits->eviction);
+    buf_clear (&self->limits->plan_replicas);
     eviction_close (&self->limits->eviction);
 }
 
@@ -116,186 +124,46 @@ limits_begin_map (storage_t *self, map_t *map)
 }
 
 //  ------------------------------------------------------------------------------------------------
-//  Enforcing limits. The node's limits cover everything that this actor holds: entries, and the bytes of
-//  entries, tables and queues (used_bytes + index_bytes), including maps in ap mode. A map's limits cover the
-//  partitions whose primary is here, without tables. Compaction keeps the unused rest small.
+//  What is left
 
-#define S_EVICT_MAX 64    // Most evictions for a small write, and one more for each
-#define S_EVICT_BYTES 32  // bytes of a large one
-#define S_EVICT_TURN 1024 // Extra evictions for all large writes of a turn; ticks evict the rest
-#define S_EVICT_MOST 4096 // Evictions for a chunk from another member
-#define S_EVICT_TICK 512  // Evictions per step when a limit has become smaller
-#define S_FREE_STEPS 64   // Steps of lazy_free.h between two checks of the limit
-#define S_FREE_SLICES 256 // Most such rounds for one write
-#define S_BORROW 16       // Borrowing stops when the limit is exceeded by this fraction of it
-#define S_HEADROOM 128    // At most this fraction of a limit is freed in advance
-#define S_FOLLOW_MAX 8    // Maps with limits whose portions are adjusted in one turn
-
-#define S_MAP_FULL "the map has reached its max_entries or max_bytes limit"
-#define S_NODE_FULL "reached memory.limit, memory.process or memory.entries"
-
-typedef enum { S_HAS_ROOM, S_NO_ROOM, S_ROOM_LATER } s_room_t;
-typedef struct {
-    uint64_t entries, bytes;
-} s_usage_t;
-
-typedef struct {
-    eviction_t *eviction; // NULL: the node
-    portion_t *entries, *bytes;
-} s_limit_t;
-
-static s_limit_t
-s_node_limit (storage_t *self)
+static room_t
+s_node_usage (const storage_t *self)
 {
-    return (s_limit_t) { NULL, &self->limits->entries, &self->limits->bytes };
+    return limit_usage (self, limits_node (self));
 }
 
-static s_limit_t
-s_map_limit (eviction_t *eviction)
+//  The largest growth that fits without evictions.
+static uint64_t
+s_room (const limit_t *limit, uint64_t used)
 {
-    return (s_limit_t) { eviction, &eviction->entries, &eviction->bytes };
+    int64_t left = account_left (&limit->account, used);
+    return left > 0 ? (uint64_t) left : 0;
 }
 
-#define S_INTENT_BYTES_EXEMPT (UINT64_C (256) << 20)
-
-static s_usage_t
-s_usage (const storage_t *self, const eviction_t *eviction)
+static uint64_t
+s_borrowed (const limit_t *limit)
 {
-    const pool_t *pool = &self->pool;
-    if (eviction)
-        return (s_usage_t) { eviction->all.entries, eviction->all.used_bytes };
-    s_usage_t usage = { pool->entries, pool->used_bytes + pool->index_bytes };
-    //  An intent counts only for what it will store. Otherwise a transaction that removes data could not run
-    //  when memory is full, or would evict other keys.
-    if (self->intents) {
-        usage.entries += intents_promised (self).entries - self->intents->tally.entries;
-        usage.bytes += intents_promised (self).bytes - sooner (pool->transient_bytes, S_INTENT_BYTES_EXEMPT);
-    }
-    if (self->ap) {
-        pool = ap_pool (self->ap);
-        usage.entries += pool->entries;
-        usage.bytes += pool->used_bytes + pool->index_bytes;
-    }
-    return usage;
+    return atomic_load_explicit (&limit->account.budget->borrowed, memory_order_relaxed);
 }
 
-uint64_t
-limits_spare_bytes (const storage_t *self)
-{
-    uint64_t room = portion_room (&self->limits->bytes, s_usage (self, NULL).bytes);
-    return self->limits->bytes.budget ? room / self->config.actors : room;
-}
-
-//  The debt counts as free, or one large write would make the node look full to locks, sessions and workers.
 static int64_t
-s_left (const portion_t *portion, uint64_t used)
+s_left (const limit_t *limit, uint64_t used)
 {
-    int64_t unassigned = portion->budget ? atomic_load (&portion->budget->left) : 0;
-    return portion->share ? (int64_t) (portion->held - used + eviction_debt (portion)) + unassigned
-                          : INT64_MAX;
+    return limit->account.share ? account_left (&limit->account, used) + (int64_t) s_borrowed (limit)
+                                : INT64_MAX;
 }
 
 int64_t
 limits_bytes_left (const storage_t *self)
 {
-    return s_left (&self->limits->bytes, s_usage (self, NULL).bytes);
+    return s_left (&limits_node (self)->bytes, s_node_usage (self).bytes);
 }
 
-int64_t
-limits_entries_left (const storage_t *self)
+uint64_t
+limits_spare_bytes (const storage_t *self)
 {
-    return s_left (&self->limits->entries, s_usage (self, NULL).entries);
-}
-
-room_t
-limits_excess (const storage_t *self)
-{
-    int64_t entries = limits_entries_left (self), bytes = limits_bytes_left (self);
-    return (room_t) { .entries = entries < 0 ? (uint64_t) -entries : 0,
-                      .bytes = bytes < 0 ? (uint64_t) -bytes : 0 };
-}
-
-bool
-limits_have_grace (const storage_t *self, int64_t bytes_left, uint64_t now)
-{
-    int64_t grace = (int64_t) budgets_grace (self->config.budgets, now);
-    return grace && bytes_left >= -grace;
-}
-
-static bool
-s_fits (const s_limit_t *limit, s_usage_t usage, s_usage_t more)
-{
-    return portion_covers (limit->entries, usage.entries + more.entries)
-           && portion_covers (limit->bytes, usage.bytes + more.bytes);
-}
-
-//  ------------------------------------------------------------------------------------------------
-//  Eviction for the node's limits
-
-//  Chooses an eviction state at random, weighted by its number of entries.
-static eviction_t *
-s_any_evictor (storage_t *self)
-{
-    eviction_t *node = &self->limits->eviction;
-    uint64_t sum = eviction_candidates (node);
-    for (uint32_t at = 0; at < self->limits->evictors_count; at++)
-        sum += eviction_candidates (self->limits->evictors[at]);
-    uint64_t pick = sum ? eviction_random (self) % sum : 0;
-    for (uint32_t at = 0; sum && at < self->limits->evictors_count; at++) {
-        eviction_t *eviction = self->limits->evictors[at];
-        if (pick < eviction_candidates (eviction))
-            return eviction;
-        pick -= eviction_candidates (eviction);
-    }
-    return node;
-}
-
-static bool
-s_evict_for_node (storage_t *self, eviction_t *eviction, const entry_t *keep, uint64_t now)
-{
-    return !(eviction->map && map_is_protected (eviction->map)) && eviction_evict (self, eviction, keep, now);
-}
-
-static bool
-s_evict_any (storage_t *self, const entry_t *keep, uint64_t now)
-{
-    if (s_evict_for_node (self, s_any_evictor (self), keep, now)
-        || s_evict_for_node (self, &self->limits->eviction, keep, now))
-        return true;
-    for (uint32_t at = 0; at < self->limits->evictors_count; at++)
-        if (s_evict_for_node (self, self->limits->evictors[at], keep, now))
-            return true;
-    self->limits->followed.eviction_failed = true;
-    return false;
-}
-
-static bool
-s_is_far_too_small (const portion_t *portion, int64_t left)
-{
-    int64_t used = (int64_t) portion_most (portion) - left;
-    return portion->share && used > FIT_FACTOR * (int64_t) portion_capacity (portion);
-}
-
-//  A member that may be told to give up its replicas waits for that verdict (replication 21).
-static bool
-s_may_evict (const storage_t *self)
-{
-    if (self->limits->fit != FIT_UNCHECKED)
-        return self->limits->fit == FIT_ENOUGH;
-    return !self->cluster.learning && !s_is_far_too_small (&self->limits->bytes, limits_bytes_left (self))
-           && !s_is_far_too_small (&self->limits->entries, limits_entries_left (self));
-}
-
-static bool
-s_evict (storage_t *self, eviction_t *eviction, const entry_t *keep, uint64_t now)
-{
-    if (companion_free_garbage (self, now))
-        return true;
-    if (eviction)
-        return eviction_evict (self, eviction, keep, now);
-    bool evicted = s_may_evict (self) && s_evict_any (self, keep, now);
-    self->limits->cannot_evict |= !evicted;
-    return evicted;
+    uint64_t room = s_room (&limits_node (self)->bytes, s_node_usage (self).bytes);
+    return self->config.budgets ? room / self->config.actors : room;
 }
 
 static uint64_t
@@ -305,210 +173,229 @@ s_missing (const storage_t *self, uint64_t bytes)
     return left < (int64_t) bytes ? (uint64_t) ((int64_t) bytes - left) : 0;
 }
 
-//  It frees no more than the new data needs. An excess from before is left to the ticks of all actors.
-uint64_t
-limits_evict_for (storage_t *self, uint64_t bytes, uint64_t now)
-{
-    uint64_t before = s_usage (self, NULL).bytes;
-    for (unsigned count = 0; count < S_EVICT_MOST && s_missing (self, bytes); count++)
-        if (s_usage (self, NULL).bytes + bytes <= before || !s_evict (self, NULL, NULL, now))
-            break;
-    return s_missing (self, bytes);
-}
-
 bool
 limits_is_far_over (const storage_t *self)
 {
-    return s_missing (self, 0) > portion_most (&self->limits->bytes) / S_BORROW;
-}
-
-static bool
-s_is_evictable (storage_t *self, uint64_t bytes, uint64_t now)
-{
-    footprint_measure (self, now);
-    return s_missing (self, bytes) <= footprint_node_evictable (self);
+    return s_missing (self, 0) > account_slack (&limits_node (self)->bytes.account);
 }
 
 bool
 limits_can_borrow (storage_t *self, uint64_t bytes, uint64_t now)
 {
-    return !limits_is_far_over (self) && s_is_evictable (self, bytes, now);
+    if (limits_is_far_over (self))
+        return false;
+    footprint_measure (self, now);
+    return s_missing (self, bytes) <= footprint_node_evictable (self);
 }
 
-//  The measurement may be out of date, so it must cover the loan with a margin.
 static bool
-s_can_borrow_entries (storage_t *self, uint64_t entries, uint64_t now)
+s_fits (eviction_t *scope, room_t usage)
 {
-    int64_t debt = -limits_entries_left (self),
-            most = (int64_t) (portion_most (&self->limits->entries) / S_BORROW);
-    footprint_measure (self, now);
-    return debt <= most
-           && (int64_t) entries + 2 * most <= (int64_t) footprint_node_basis (self).reducible.entries;
+    return account_covers (&scope->entries.account, usage.entries)
+           && account_covers (&scope->bytes.account, usage.bytes);
+}
+
+//  This fraction of each limit.
+static room_t
+s_fraction (const eviction_t *scope, unsigned divisor)
+{
+    return (room_t) { account_limit (&scope->entries.account) / divisor,
+                      account_limit (&scope->bytes.account) / divisor };
+}
+
+//  True if evictions on the whole node could make up for this actor using that much. They spare `keep`.
+static bool
+s_can_evict_for (storage_t *self, eviction_t *scope, room_t usage, const entry_t *keep, uint64_t now)
+{
+    if (scope->map && map_policy_evicts_all (scope->policy))
+        return true;
+    footprint_refresh (self, scope, now);
+    const account_t *entries = &scope->entries.account, *bytes = &scope->bytes.account;
+    room_t evictable = { BUDGET_TOTAL (entries->budget, reducible), BUDGET_TOTAL (bytes->budget, reducible) };
+    //  The tallies of a map do not show which nodes belong to collections with a TTL.
+    if (scope->map && BUDGET_TOTAL (entries->budget, evictable))
+        evictable.bytes += account_slack (bytes);
+    if (keep)
+        evictable.bytes -= sooner (evictable.bytes, entry_size (keep));
+    return room_is_within (limit_excess (scope, usage), evictable);
 }
 
 //  ------------------------------------------------------------------------------------------------
 //  Writes
 
-//  A reduction spreads its evictions over all replicas, so a write must not add its own to them.
-static bool
-s_is_reducing (const storage_t *self, const s_limit_t *limit)
-{
-    return !limit->eviction && self->limits->reduction.stage != REDUCTION_NONE;
-}
+#define S_EVICT_MAX 64    // Evictions for any write, besides one for each key that it creates
+#define S_EVICT_TURN 1024 // Further evictions for all large writes of a turn
+#define S_EVICT_MOST 4096 // Evictions for a chunk from another member
+#define S_EVICT_AHEAD 512 // Evictions for headroom,
+#define S_HEADROOM 128    // which is at most this fraction of a limit
+#define S_FREE_STEPS 64   // Steps of lazy_free.h between two checks of the limit
+#define S_FREE_SLICES 256 // Most such rounds for one write
+#define S_FOLLOW_MAX 8    // Maps with limits whose reservations are adjusted in one turn
+#define S_PRESSED_MS 300  // Longer than the time between two ticks
 
-static bool
-s_expiring_covers (storage_t *self, const s_limit_t *limit, s_usage_t usage, s_usage_t more)
-{
-    return expiring_room_covers (self, limit->eviction ? limit->eviction : &self->limits->eviction,
-                                 (room_t) { usage.entries, usage.bytes },
-                                 (room_t) { more.entries, more.bytes });
-}
+#define S_WAIT_MS 2000 // Well below the default deadline of a request
+//  Sending a large value again is expensive, so the pause is about as long as the evictions will take.
+#define S_BYTES_PER_MS 32768
+#define S_RETRY_LEAST_MS 10
+#define S_RETRY_MOST_MS 700
 
-//  Measurements lag behind a burst of writes, so a node that evicts by default needs them only to go far
-//  beyond its limit. That happens when queues or maps without a policy have taken all the memory.
-static bool
-s_others_will_evict (storage_t *self, const s_limit_t *limit, s_usage_t usage, s_usage_t more, uint64_t now)
-{
-    if (s_expiring_covers (self, limit, usage, more))
-        return true;
-    if (limit->eviction)
-        return map_policy_evicts_all (limit->eviction->policy);
-    if (s_is_reducing (self, limit)
-        && reduction_will_cover (self, limits_excess (self), (room_t) { more.entries, more.bytes }))
-        return true;
-    if (map_policy_evicts_all (limits_policy (self)))
-        return !limits_is_far_over (self) || s_is_evictable (self, more.bytes, now);
-    bool lacks_entries = !portion_covers (limit->entries, usage.entries + more.entries);
-    bool lacks_bytes = s_missing (self, more.bytes) > 0;
-    return (lacks_entries || lacks_bytes)
-           && (!lacks_entries || s_can_borrow_entries (self, more.entries, now))
-           && (!lacks_bytes || limits_can_borrow (self, more.bytes, now));
-}
+typedef struct {
+    room_t growth;
+    uint64_t largest;    // The size of its largest entry
+    const entry_t *keep; // The entry that it replaces; may be NULL
+    bool is_in_order;
+    uint64_t now;
+} s_write_t;
 
-//  This actor has nothing to evict, but others have, and will.
+//  After two seconds, a write may borrow another limits.value_max, or it would time out on a slow machine.
 static bool
-s_overdraw (storage_t *self, const s_limit_t *limit, s_usage_t usage, s_usage_t more, uint64_t now)
+s_must_wait (storage_t *self, const limit_t *limit, uint64_t now)
 {
-    if (!limit->bytes->budget || !s_others_will_evict (self, limit, usage, more, now))
+    struct limits *limits = self->limits;
+    if (now > limits->deferred_at + S_WAIT_MS) // The waiting client has given up
+        limits->waiting_since = 0;
+    bool has_waited = limits->waiting_since && now >= limits->waiting_since + S_WAIT_MS;
+    if (s_borrowed (limit) <= account_slack (&limit->account) + (has_waited ? self->config.value_max : 0)) {
+        limits->waiting_since = 0;
         return false;
-    if (limit->entries->share)
-        portion_overdraw (limit->entries, usage.entries + more.entries);
-    if (limit->bytes->share)
-        portion_overdraw (limit->bytes, usage.bytes + more.bytes);
+    }
+    limits->waiting_since = limits->waiting_since ? limits->waiting_since : now;
+    limits->deferred_at = now;
+    limits->retry_ms = sooner (s_borrowed (limit) / S_BYTES_PER_MS, S_RETRY_MOST_MS);
     return true;
 }
 
+static room_verdict_t
+s_full (const eviction_t *scope)
+{
+    return scope->map ? ROOM_MAP_FULL : ROOM_NODE_FULL;
+}
+
+//  For a write that has used up its evictions. It need not wait for the rest, so small writes cannot take its
+//  room. `needed` is what the actor will use with it, which is `growth` more than before the evictions.
+static room_verdict_t
+s_borrow_from_ticks (storage_t *self, eviction_t *scope, const s_write_t *write, room_t needed, room_t growth)
+{
+    room_t excess = limit_excess (scope, needed);
+    if (!(write->is_in_order && self->cluster.alone)
+        && (s_must_wait (self, &scope->bytes, write->now) || (growth.entries && excess.entries)))
+        return ROOM_LATER;
+    if (!s_can_evict_for (self, scope, needed, write->keep, write->now))
+        return s_full (scope);
+    limit_settle (scope, needed);
+    atomic_fetch_add (&scope->bytes.account.budget->borrowed, sooner (excess.bytes, growth.bytes));
+    if (s_borrowed (&scope->bytes) > account_slack (&scope->bytes.account))
+        budgets_report_waiting_writes (self->config.budgets, write->now);
+    return ROOM_READY;
+}
+
+//  Queues count as evictable entries, and in a map also as evictable bytes. If this actor has nothing else,
+//  the same may be true of the others, so nobody would repay more than the slack.
 static bool
-s_is_in_debt (const portion_t *portion, uint64_t tolerance)
+s_is_full_of_queues (const storage_t *self, const eviction_t *scope, const entry_t *keep)
 {
-    int64_t left = portion->budget && portion->share ? atomic_load (&portion->budget->left) : 0;
-    return left < 0 && (uint64_t) -left >= portion_most (portion) / S_BORROW + tolerance;
+    room_t excess = limit_excess (scope, limit_usage (self, scope)), slack = s_fraction (scope, BUDGET_SLACK);
+    bool has_too_many = excess.entries >= slack.entries + self->config.actors;
+    if (!scope->map)
+        return has_too_many && self->limits->footprint.has_queues;
+    return scope->all.entries > (keep && !entry_is_queue (keep))
+           && (has_too_many || excess.bytes > slack.bytes);
 }
 
-//  For an actor that cannot evict anything. If it holds queues, the other actors may hold only queues too,
-//  and then nobody would ever repay what it overdraws.
+//  For a write whose actor has nothing to evict now.
+static room_verdict_t
+s_borrow_from_others (storage_t *self, eviction_t *scope, const s_write_t *write, room_t needed)
+{
+    //  A collection grows in small steps and is spared while it does, so it could borrow without end.
+    bool outgrows = write->keep && entry_is_collection (write->keep) && scope->bytes.account.share
+                    && needed.bytes > account_limit (&scope->bytes.account);
+    if (outgrows || !scope->budgets || !s_can_evict_for (self, scope, needed, write->keep, write->now)
+        || s_is_full_of_queues (self, scope, write->keep))
+        return s_full (scope);
+    limit_settle (scope, needed);
+    return ROOM_READY;
+}
+
+//  A write that has made its own room goes on evicting only where the plan would do the same.
 static bool
-s_is_full_of_queues (const storage_t *self, const s_limit_t *limit, const entry_t *keep)
+s_should_help (const eviction_t *scope, room_t needed, room_t freed)
 {
-    return limit->eviction && limit->eviction->all.entries > (keep && !entry_is_queue (keep))
-           && (s_is_in_debt (limit->entries, self->config.actors) || s_is_in_debt (limit->bytes, 1));
+    if (!room_is_within ((room_t) { scope->entries.owed, scope->bytes.owed }, freed))
+        return true;
+    return !scope->entries.is_below_share && !scope->bytes.is_below_share
+           && room_is_within (limit_excess (scope, needed), s_fraction (scope, PLAN_SMALL));
 }
 
-//  This is enough if a table that grew, or a limit that shrank, needs more than one write can evict.
-static bool
-s_has_not_grown (s_usage_t before, s_usage_t after, s_usage_t more)
+static room_verdict_t
+s_evict_for_write (storage_t *self, eviction_t *scope, const s_write_t *write, room_t before)
 {
-    return after.entries + more.entries <= before.entries && after.bytes + more.bytes <= before.bytes;
-}
-
-//  Leaves the remaining evictions for a write to the ticks. The write need not wait for them, so small writes
-//  cannot take its room. As in s_others_will_evict, measurements decide only where there is reason for doubt.
-static s_room_t
-s_evict_later (storage_t *self, const s_limit_t *limit, s_usage_t before, s_usage_t more, uint64_t now)
-{
-    s_usage_t usage = s_usage (self, limit->eviction);
-    if (s_has_not_grown (before, usage, more))
-        return S_HAS_ROOM;
-    bool lacks_entries = usage.entries + more.entries > before.entries
-                         && !portion_covers (limit->entries, usage.entries + more.entries);
-    if (!eviction_debt_may_grow (self, limit->bytes, now) || (lacks_entries && !self->limits->cannot_wait))
-        return S_ROOM_LATER;
-    bool is_cache = limit->bytes->budget && map_policy_evicts_all (limits_policy (self));
-    if (limit->eviction && limit->eviction->policy == MAP_POLICY_VOLATILE_LRU
-        && !s_expiring_covers (self, limit, usage, more))
-        return S_NO_ROOM;
-    if (!limit->eviction && (!is_cache || limits_is_far_over (self))
-        && !eviction_debt_can_be_repaid (self, sooner (more.bytes, s_missing (self, more.bytes)), now))
-        return S_NO_ROOM;
-    if (lacks_entries)
-        portion_overdraw (limit->entries, usage.entries + more.entries);
-    eviction_debt_add (self, limit->bytes, before.bytes, usage.bytes, more.bytes, now);
-    return S_HAS_ROOM;
-}
-
-//  largest: size of the largest new entry in bytes.
-static s_room_t
-s_make_room (storage_t *self, const s_limit_t *limit, const entry_t *keep, s_usage_t more, size_t largest,
-             uint64_t now)
-{
-    s_usage_t before = s_usage (self, limit->eviction), after = before;
-    if ((more.entries == 0 && more.bytes == 0) || s_fits (limit, before, more))
-        return S_HAS_ROOM;
-    if (limit->bytes->share && largest > portion_most (limit->bytes))
-        return S_NO_ROOM;
-    uint64_t most = S_EVICT_MAX + more.entries + largest / S_EVICT_BYTES, tables = self->pool.index_bytes;
-    bool left = true; // There may be more to evict
-    for (uint64_t count = 0; left && count < most && !s_fits (limit, after, more); count++) {
-        if (s_is_reducing (self, limit) && s_has_not_grown (before, after, more))
+    if (scope->bytes.account.share && write->largest > account_limit (&scope->bytes.account))
+        return s_full (scope);
+    scope->pressed_until = write->now + S_PRESSED_MS;
+    room_t needed = room_plus (before, write->growth);
+    for (uint64_t count = 0; count == 0 || !s_fits (scope, needed); count++) {
+        bool is_paid = room_is_within (needed, before),
+             is_extra = count >= S_EVICT_MAX + write->growth.entries;
+        if (is_paid && (is_extra || !s_should_help (scope, needed, room_minus (before, needed))))
             break;
         //  The extra evictions are not worth starting if those so far show that they would not be enough.
-        if (count >= S_EVICT_MAX + more.entries
-            && ((before.bytes - after.bytes) * (S_EVICT_TURN / S_EVICT_MAX) < more.bytes
+        room_t growth = room_minus (needed, before), freed = room_minus (write->growth, growth);
+        if (is_extra
+            && (freed.bytes * (S_EVICT_TURN / S_EVICT_MAX) < write->growth.bytes
                 || self->limits->extra_evictions++ >= S_EVICT_TURN))
-            return s_evict_later (self, limit, before, more, now);
-        left = s_evict (self, limit->eviction, keep, now);
-        after = s_usage (self, limit->eviction);
+            return s_borrow_from_ticks (self, scope, write, needed, growth);
+        size_t tables = self->pool.index_bytes;
+        bool has_evicted = memory_evict_one (self, scope, write->keep, write->now);
+        if (!scope->map && self->pool.index_bytes > tables) // S3-FIFO has enlarged its table of evicted keys
+            before.bytes += self->pool.index_bytes - tables;
+        needed = room_plus (limit_usage (self, scope), write->growth);
+        if (!has_evicted && !is_paid)
+            return s_borrow_from_others (self, scope, write, needed);
+        if (!has_evicted)
+            break;
     }
-    if (!limit->eviction && self->pool.index_bytes > tables) // S3-FIFO has enlarged its table of evicted keys
-        before.bytes += self->pool.index_bytes - tables;
-    //  A collection grows in small steps and is spared while it does, so it could overdraw without end.
-    bool outgrows = keep && entry_is_collection (keep) && limit->bytes->share
-                    && after.bytes + more.bytes > portion_most (limit->bytes);
-    outgrows = outgrows || (!left && s_is_full_of_queues (self, limit, keep));
-    bool has_room = s_fits (limit, after, more) || s_has_not_grown (before, after, more)
-                    || (!left && !outgrows && s_overdraw (self, limit, after, more, now));
-    return has_room ? S_HAS_ROOM : S_NO_ROOM;
+    room_t owed = room_minus ((room_t) { scope->entries.owed, scope->bytes.owed },
+                              room_minus (before, needed));
+    scope->entries.owed = owed.entries;
+    scope->bytes.owed = owed.bytes;
+    return ROOM_READY;
 }
 
-//  Of all actors, if the limit is shared.
+static inline room_verdict_t
+s_make_room (storage_t *self, eviction_t *scope, const s_write_t *write)
+{
+    if (!limit_exists (scope) || (write->growth.entries == 0 && write->growth.bytes == 0))
+        return ROOM_READY;
+    room_t usage = limit_usage (self, scope);
+    return s_fits (scope, room_plus (usage, write->growth)) ? ROOM_READY
+                                                            : s_evict_for_write (self, scope, write, usage);
+}
+
+//  The alarm has the figures of all actors.
 static void
-s_raise (storage_t *self, finding_kind_t kind, const portion_t *portion, uint64_t used, bytes_t map,
-         uint64_t now)
+s_raise (storage_t *self, finding_kind_t kind, const limit_t *limit, uint64_t used, bytes_t map, uint64_t now)
 {
-    budget_t *budget = portion->budget;
-    uint64_t limit = budget ? atomic_load (&budget->limit) : portion->share;
-    used = budget ? limit - (uint64_t) atomic_load (&budget->left) : used;
-    alarms_raise (&self->alarms, kind, used + (kind == FINDING_MEMORY ? metadata_node_bytes (self) : 0),
-                  limit, map, now);
+    const account_t *account = &limit->account;
+    uint64_t most = account->share ? account_limit (account) : 0;
+    used = account_node_use (account, used);
+    alarms_raise (&self->alarms, kind, used + (kind == FINDING_MEMORY ? metadata_node_bytes (self) : 0), most,
+                  map, now);
 }
 
-static const char *
-s_make_map_room (storage_t *self, const map_t *map, const entry_t *keep, s_usage_t more, size_t largest,
-                 uint64_t now)
+static room_verdict_t
+s_make_map_room (storage_t *self, const map_t *map, const s_write_t *write)
 {
-    if (!map->eviction || (!map->eviction->entries.share && !map->eviction->bytes.share))
-        return NULL;
-    s_limit_t limit = s_map_limit (map->eviction);
-    s_room_t room = s_make_room (self, &limit, keep, more, largest, now);
-    if (room != S_NO_ROOM)
-        return room == S_HAS_ROOM ? NULL : EVICTION_DEBT_REFUSAL;
-    s_usage_t usage = s_usage (self, limit.eviction);
-    bool entries = limit.entries->share && portion_room (limit.entries, usage.entries) < more.entries;
-    self->limits->alarm_map_bytes = more.bytes;
-    s_raise (self, FINDING_MAP_FULL, entries ? limit.entries : limit.bytes,
-             entries ? usage.entries : usage.bytes, map_name (map), now);
-    alarms_stand (&self->alarms, FINDING_MAP_FULL, !eviction_is_active (map->eviction));
-    return S_MAP_FULL;
+    eviction_t *scope = map->eviction;
+    room_verdict_t verdict = scope ? s_make_room (self, scope, write) : ROOM_READY;
+    if (verdict != ROOM_MAP_FULL)
+        return verdict;
+    room_t usage = limit_usage (self, scope);
+    bool entries = s_room (&scope->entries, usage.entries) < write->growth.entries;
+    self->limits->alarm_map_bytes = write->growth.bytes;
+    s_raise (self, FINDING_MAP_FULL, entries ? &scope->entries : &scope->bytes,
+             entries ? usage.entries : usage.bytes, map_name (map), write->now);
+    alarms_stand (&self->alarms, FINDING_MAP_FULL, !eviction_is_active (scope));
+    return verdict;
 }
 
 //  Destroyed data counts until it is freed, so a write first frees as much as it stores. For a large value
@@ -517,10 +404,10 @@ static void
 s_free_destroyed (storage_t *self, uint64_t more)
 {
     pool_t *pool = &self->pool;
-    bool left = pool->lazy_bytes > 0;
+    bool left = true;
     for (unsigned slice = 0;
          left && slice < S_FREE_SLICES
-         && portion_room (&self->limits->bytes, s_usage (self, NULL).bytes) < pool->lazy_bytes + more;
+         && s_room (&limits_node (self)->bytes, s_node_usage (self).bytes) < pool->lazy_bytes + more;
          slice++)
         left = lazy_work (&pool->lazy, S_FREE_STEPS);
 }
@@ -538,49 +425,172 @@ s_evicts (const storage_t *self)
 void
 storage_alarm_full (storage_t *self, uint64_t bytes, uint64_t now)
 {
-    s_usage_t usage = s_usage (self, NULL);
-    bool entries = self->limits->entries.share && portion_room (&self->limits->entries, usage.entries) == 0;
+    const eviction_t *node = limits_node (self);
+    room_t usage = s_node_usage (self);
+    bool entries = s_room (&node->entries, usage.entries) == 0;
     finding_kind_t kind = entries ? FINDING_ENTRIES : FINDING_MEMORY;
-    s_raise (self, kind, entries ? &self->limits->entries : &self->limits->bytes,
-             entries ? usage.entries : usage.bytes, bytes_of (NULL, 0), now);
+    s_raise (self, kind, entries ? &node->entries : &node->bytes, entries ? usage.entries : usage.bytes,
+             bytes_of (NULL, 0), now);
     alarms_stand (&self->alarms, kind, !s_evicts (self)); // So that it ends as soon as there is room
     self->limits->alarm_bytes = entries ? self->limits->alarm_bytes : bytes;
 }
 
-static const char *
-s_make_node_room (storage_t *self, const entry_t *keep, s_usage_t more, size_t largest, uint64_t now)
+//  Unlike data from other members, a client's write must also leave room for the metadata.
+static inline room_verdict_t
+s_make_node_room (storage_t *self, const s_write_t *write, bool is_from_client)
 {
-    s_limit_t limit = s_node_limit (self);
-    if (limit.bytes->share)
-        s_free_destroyed (self, more.bytes);
-    bool is_limited = limit.entries->share || limit.bytes->share;
-    s_room_t room = is_limited ? s_make_room (self, &limit, keep, more, largest, now) : S_HAS_ROOM;
-    if (room != S_NO_ROOM)
-        return room == S_HAS_ROOM ? NULL : EVICTION_DEBT_REFUSAL;
-    storage_alarm_full (self, more.bytes, now);
-    return S_NODE_FULL;
+    eviction_t *node = limits_node (self);
+    if (self->pool.lazy_bytes)
+        s_free_destroyed (self, write->growth.bytes);
+    room_verdict_t verdict = s_make_room (self, node, write);
+    if (verdict == ROOM_READY && is_from_client && node->bytes.account.share && metadata_node_bytes (self)
+        && !metadata_admit_write (self, limits_bytes_left (self), write->growth.bytes, write->now))
+        verdict = ROOM_NODE_FULL;
+    if (verdict == ROOM_NODE_FULL)
+        storage_alarm_full (self, write->growth.bytes, write->now);
+    return verdict;
 }
 
-//  Unlike data from other members, a client's write must also leave room for the metadata.
-static const char *
-s_make_write_room (storage_t *self, const entry_t *keep, s_usage_t more, size_t largest, uint64_t now)
+room_verdict_t
+storage_make_room (const op_context_t *call, size_t needed)
 {
-    const char *why = s_make_node_room (self, keep, more, largest, now);
-    if (why || !self->limits->bytes.share || !metadata_node_bytes (self)
-        || metadata_admit_write (self, limits_bytes_left (self), more.bytes, now))
-        return why;
-    storage_alarm_full (self, more.bytes, now);
-    return S_NODE_FULL;
+    const entry_t *keep = call->place.entry;
+    size_t present = keep ? slab_block_size (entry_size (keep)) : 0;
+    const s_write_t write = { .growth = { keep ? 0 : 1, needed > present ? needed - present : 0 },
+                              .largest = needed,
+                              .keep = keep,
+                              .is_in_order = wire_id_is_in_order (call->request->id),
+                              .now = call->moment.now };
+    room_verdict_t verdict = call->map->eviction ? s_make_map_room (call->storage, call->map, &write)
+                                                 : ROOM_READY;
+    return verdict == ROOM_READY ? s_make_node_room (call->storage, &write, true) : verdict;
+}
+
+room_verdict_t
+storage_make_room_of_map (storage_t *self, const map_t *map, room_t room, bool is_in_order, uint64_t now)
+{
+    return s_make_map_room (self, map, &(s_write_t) { room, room.bytes, NULL, is_in_order, now });
+}
+
+room_verdict_t
+storage_make_room_of_node (storage_t *self, room_t room, bool is_in_order, uint64_t now)
+{
+    return s_make_node_room (self, &(s_write_t) { room, room.bytes, NULL, is_in_order, now }, true);
+}
+
+room_verdict_t
+storage_make_room_for_merge (storage_t *self, room_t room, uint64_t now)
+{
+    return s_make_node_room (self, &(s_write_t) { room, room.bytes, NULL, false, now }, false);
+}
+
+bool
+call_refuse_room (op_context_t *call, room_verdict_t verdict)
+{
+    if (verdict == ROOM_LATER)
+        return call_again (call, S_RETRY_LEAST_MS + call->storage->limits->retry_ms);
+    call->storage->stats->nomem++;
+    return call_refuse (call, ZGRID_NOMEM, room_verdict_text (verdict));
+}
+
+room_verdict_t
+storage_check_evictable (storage_t *self, const map_t *map, uint64_t bytes, uint64_t now)
+{
+    eviction_t *scope = map->eviction;
+    if (scope && scope->bytes.account.share
+        && (bytes > account_limit (&scope->bytes.account)
+            || !s_can_evict_for (self, scope, (room_t) { 0, scope->all.used_bytes + bytes }, NULL, now)))
+        return ROOM_MAP_FULL;
+    footprint_measure (self, now);
+    return s_missing (self, bytes) <= footprint_node_evictable (self) ? ROOM_READY : ROOM_NODE_FULL;
+}
+
+//  A large excess is left to the plan.
+static void
+s_make_headroom (storage_t *self, eviction_t *scope, room_t room, uint64_t now)
+{
+    room_t more = { sooner (2 * room.entries, scope->entries.account.share / S_HEADROOM),
+                    sooner (2 * room.bytes, scope->bytes.account.share / S_HEADROOM) };
+    for (unsigned count = 0; count < S_EVICT_AHEAD && (more.entries || more.bytes); count++) {
+        room_t usage = limit_usage (self, scope);
+        if (s_fits (scope, room_plus (usage, more))
+            || !room_is_within (limit_excess (scope, usage), s_fraction (scope, PLAN_SMALL))
+            || !memory_evict_one (self, scope, NULL, now))
+            break;
+    }
+}
+
+//  The excess after a large commit goes away without evictions.
+void
+limits_make_headroom (storage_t *self, const map_t *map, room_t room, uint64_t now)
+{
+    if (budgets_grace (self->config.budgets, now))
+        return;
+    if (map && map->eviction && eviction_is_active (map->eviction))
+        s_make_headroom (self, map->eviction, room, now);
+    if (s_evicts (self))
+        s_make_headroom (self, limits_node (self), room, now);
+}
+
+bool
+limits_admit_growth (storage_t *self, const map_t *map, uint64_t bytes, uint64_t now)
+{
+    eviction_t *node = limits_node (self);
+    if (self->pool.lazy_bytes)
+        s_free_destroyed (self, 0);
+    if (!s_fits (node, s_node_usage (self))
+        || (map && map->eviction && !s_fits (map->eviction, limit_usage (self, map->eviction))))
+        return false;
+    return !node->bytes.account.share || !metadata_node_bytes (self)
+           || metadata_admit_write (self, limits_bytes_left (self) + (int64_t) bytes, bytes, now);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Learners
+
+//  Replication can take a member somewhat beyond its limit, so a rebuild must be allowed to do the same. This
+//  is safe only where the coordinator knows the sizes. Its own bound is half as large, so that an inexact
+//  estimate does not waste a transfer.
+static uint64_t
+s_tolerance (const storage_t *self)
+{
+    uint64_t limit = account_limit (&limits_node (self)->bytes.account);
+    return storage_level (self) >= SIZES_LEVEL ? limit / SIZES_TOLERANCE * 2 : 0;
+}
+
+uint64_t
+limits_intake (const storage_t *self)
+{
+    if (!limits_node (self)->bytes.account.share)
+        return UINT64_MAX;
+    int64_t intake = limits_bytes_left (self) + (int64_t) s_tolerance (self);
+    return intake > 0 ? (uint64_t) intake : 0;
+}
+
+//  It evicts no more than the chunk needs, and leaves an excess from before to the plan.
+room_verdict_t
+limits_admit_chunk (storage_t *self, const partition_t *part, uint64_t bytes, uint64_t now)
+{
+    eviction_t *node = limits_node (self);
+    if (!part->memory->is_growing)
+        self->limits->footprint.due_at = 0;
+    part->memory->is_growing = true;
+    uint64_t before = s_node_usage (self).bytes;
+    for (unsigned count = 0; count < S_EVICT_MOST && !node->bytes.is_below_share && s_missing (self, bytes);
+         count++)
+        if (s_node_usage (self).bytes + bytes <= before || !memory_evict_one (self, node, NULL, now))
+            break;
+    if (s_missing (self, bytes) <= s_tolerance (self) || limits_can_borrow (self, bytes, now))
+        return ROOM_READY;
+    //  Chunks arrive fast, and a refusal must not rest on an old measurement.
+    bool is_current = footprint_refresh (self, node, now);
+    return is_current && s_missing (self, bytes) > s_tolerance (self) + footprint_node_evictable (self)
+               ? ROOM_NODE_FULL
+               : ROOM_LATER;
 }
 
 //  ------------------------------------------------------------------------------------------------
 //  Alarms
-
-static bool
-s_is_full (const portion_t *portion, uint64_t used, uint64_t more)
-{
-    return portion->share && portion_room (portion, used) < more;
-}
 
 //  The size of a copy is unknown here: a sixteenth of the memory is enough for a try.
 #define S_COPY_ROOM 16
@@ -593,68 +603,56 @@ s_is_map_full (storage_t *self)
     const map_t *map = alarm->count ? map_find (self, bytes_str (alarm->map)) : NULL;
     if (!map || !map->eviction || eviction_is_active (map->eviction))
         return false;
-    s_usage_t usage = s_usage (self, map->eviction);
-    return s_is_full (&map->eviction->entries, usage.entries, 1)
-           || s_is_full (&map->eviction->bytes, usage.bytes, self->limits->alarm_map_bytes);
+    room_t usage = limit_usage (self, map->eviction);
+    return s_room (&map->eviction->entries, usage.entries) == 0
+           || s_room (&map->eviction->bytes, usage.bytes) < self->limits->alarm_map_bytes;
 }
 
 void
 storage_alarm_copy (storage_t *self, uint64_t now)
 {
-    s_raise (self, FINDING_COPY_REFUSED, &self->limits->bytes, s_usage (self, NULL).bytes, bytes_of (NULL, 0),
-             now);
+    s_raise (self, FINDING_COPY_REFUSED, &limits_node (self)->bytes, s_node_usage (self).bytes,
+             bytes_of (NULL, 0), now);
     alarms_stand (&self->alarms, FINDING_COPY_REFUSED, true);
 }
 
 void
 storage_review_alarms (storage_t *self)
 {
-    s_usage_t usage = s_usage (self, NULL);
+    const eviction_t *node = limits_node (self);
+    room_t usage = s_node_usage (self);
     bool evicts = s_evicts (self);
     alarms_stand (&self->alarms, FINDING_COPY_REFUSED,
-                  s_missing (self, self->limits->bytes.share / S_COPY_ROOM)
+                  s_missing (self, node->bytes.account.share / S_COPY_ROOM)
                       > footprint_node_evictable (self));
     alarms_stand (&self->alarms, FINDING_MEMORY,
                   !evicts
-                      && (s_is_full (&self->limits->bytes, usage.bytes, self->limits->alarm_bytes)
+                      && (s_room (&node->bytes, usage.bytes) < self->limits->alarm_bytes
                           || metadata_excess (self, limits_bytes_left (self), self->limits->alarm_bytes)));
-    alarms_stand (&self->alarms, FINDING_ENTRIES,
-                  !evicts && s_is_full (&self->limits->entries, usage.entries, 1));
+    alarms_stand (&self->alarms, FINDING_ENTRIES, !evicts && s_room (&node->entries, usage.entries) == 0);
     alarms_stand (&self->alarms, FINDING_MAP_FULL, s_is_map_full (self));
     alarms_stand (&self->alarms, FINDING_MAPS, map_count (self) >= self->config.maps_max);
 }
 
-const char *
-storage_make_room (storage_t *self, const map_t *map, const entry_t *keep, size_t needed, uint64_t now)
-{
-    size_t present = keep ? slab_block_size (entry_size (keep)) : 0;
-    s_usage_t more = { keep ? 0 : 1, needed > present ? needed - present : 0 };
-    const char *why = s_make_map_room (self, map, keep, more, needed, now);
-    return why ? why : s_make_write_room (self, keep, more, needed, now);
-}
-
-bool
-limits_is_node_refusal (const char *why)
-{
-    return strcmp (why, S_NODE_FULL) == 0;
-}
+//  ------------------------------------------------------------------------------------------------
+//  Workers and large commits
 
 static bool
-s_fits_reserve (const portion_t *portion, uint64_t used, uint64_t more, unsigned halves)
+s_fits_reserve (const limit_t *limit, uint64_t used, uint64_t more, unsigned halves)
 {
-    uint64_t reserve = portion_most (portion) / S_BORROW * halves / RESERVE_WHOLE;
-    return s_left (portion, used) >= (int64_t) more - (int64_t) reserve;
+    uint64_t reserve = account_slack (&limit->account) * halves / RESERVE_WHOLE;
+    return s_left (limit, used) >= (int64_t) more - (int64_t) reserve;
 }
 
 bool
 storage_fits_worker_reserve (const storage_t *self, const map_t *map, room_t room, reserve_share_t share)
 {
     const eviction_t *own = map ? map->eviction : NULL;
-    s_usage_t node = s_usage (self, NULL), usage = own ? s_usage (self, own) : node;
+    room_t node = s_node_usage (self), usage = own ? limit_usage (self, own) : node;
     //  A full member still accepts and rebuilds replicas, which would otherwise use up the workers' reserve.
     unsigned halves = share == RESERVE_WHOLE && !self->cluster.alone ? 2 * share : share;
-    return s_fits_reserve (&self->limits->entries, node.entries, room.entries, halves)
-           && s_fits_reserve (&self->limits->bytes, node.bytes, room.bytes, halves)
+    return s_fits_reserve (&limits_node (self)->entries, node.entries, room.entries, halves)
+           && s_fits_reserve (&limits_node (self)->bytes, node.bytes, room.bytes, halves)
            && (!own
                || (s_fits_reserve (&own->entries, usage.entries, room.entries, share)
                    && s_fits_reserve (&own->bytes, usage.bytes, room.bytes, share)));
@@ -664,39 +662,34 @@ bool
 storage_bytes_fit_reserve (const storage_t *self, const map_t *map, uint64_t bytes, reserve_share_t share)
 {
     const eviction_t *own = map ? map->eviction : NULL;
-    return s_fits_reserve (&self->limits->bytes, s_usage (self, NULL).bytes, bytes, share)
-           && (!own || s_fits_reserve (&own->bytes, s_usage (self, own).bytes, bytes, share));
+    return s_fits_reserve (&limits_node (self)->bytes, s_node_usage (self).bytes, bytes, share)
+           && (!own || s_fits_reserve (&own->bytes, limit_usage (self, own).bytes, bytes, share));
 }
 
+//  True if the limit on entries holds, and the one on bytes is exceeded by the slack at most.
 static bool
-s_nearly_fits (const portion_t *entries, const portion_t *bytes, s_usage_t usage, room_t room)
+s_nearly_fits (const storage_t *self, const eviction_t *scope)
 {
-    return s_left (entries, usage.entries) >= (int64_t) room.entries
-           && s_fits_reserve (bytes, usage.bytes, room.bytes, RESERVE_WHOLE);
-}
-
-bool
-storage_can_overdraw (const storage_t *self, const map_t *map, room_t room)
-{
-    const eviction_t *own = map ? map->eviction : NULL;
-    return s_nearly_fits (&self->limits->entries, &self->limits->bytes, s_usage (self, NULL), room)
-           && (!own || s_nearly_fits (&own->entries, &own->bytes, s_usage (self, own), room));
+    room_t usage = limit_usage (self, scope);
+    return s_left (&scope->entries, usage.entries) >= 0
+           && s_fits_reserve (&scope->bytes, usage.bytes, 0, RESERVE_WHOLE);
 }
 
 bool
 storage_can_evict_later (storage_t *self, const map_t *map)
 {
     return eviction_is_active (map->eviction ? map->eviction : &self->limits->eviction)
-           && storage_can_overdraw (self, map, (room_t) { 0, 0 });
+           && s_nearly_fits (self, limits_node (self))
+           && (!map->eviction || s_nearly_fits (self, map->eviction));
 }
 
 static bool
 s_all_limits_nearly_hold (const storage_t *self)
 {
     for (uint32_t at = 0; at < self->limits->evictors_count; at++)
-        if (!storage_can_overdraw (self, self->limits->evictors[at]->map, (room_t) { 0, 0 }))
+        if (!s_nearly_fits (self, self->limits->evictors[at]))
             return false;
-    return storage_can_overdraw (self, NULL, (room_t) { 0, 0 });
+    return s_nearly_fits (self, limits_node (self));
 }
 
 bool
@@ -718,172 +711,15 @@ limits_report_intents (storage_t *self, uint64_t now)
         budgets_end_grace (self->config.budgets);
 }
 
-const char *
-storage_check_evictable (storage_t *self, const map_t *map, uint64_t bytes, uint64_t now)
-{
-    if (map->eviction && map->eviction->bytes.share) {
-        s_limit_t limit = s_map_limit (map->eviction);
-        if (bytes > portion_most (limit.bytes)
-            || !s_others_will_evict (self, &limit, s_usage (self, limit.eviction), (s_usage_t) { 0, bytes },
-                                     now))
-            return S_MAP_FULL;
-    }
-    return s_is_evictable (self, bytes, now) ? NULL : S_NODE_FULL;
-}
-
-const char *
-storage_make_room_of_map (storage_t *self, const map_t *map, room_t room, uint64_t now)
-{
-    return s_make_map_room (self, map, NULL, (s_usage_t) { room.entries, room.bytes }, room.bytes, now);
-}
-
-const char *
-storage_make_room_of_node (storage_t *self, room_t room, uint64_t now)
-{
-    return s_make_write_room (self, NULL, (s_usage_t) { room.entries, room.bytes }, room.bytes, now);
-}
-
-static void
-s_make_headroom (storage_t *self, s_limit_t limit, room_t room, uint64_t now)
-{
-    s_usage_t more = { sooner (2 * room.entries, limit.entries->share / S_HEADROOM),
-                       sooner (2 * room.bytes, limit.bytes->share / S_HEADROOM) };
-    if ((more.entries == 0 && more.bytes == 0) || s_is_reducing (self, &limit))
-        return;
-    for (unsigned count = 0; count < S_EVICT_TICK && !s_fits (&limit, s_usage (self, limit.eviction), more);
-         count++)
-        if (!s_evict (self, limit.eviction, NULL, now))
-            break;
-}
-
-//  The excess after a large commit goes away without evictions.
-void
-limits_make_headroom (storage_t *self, const map_t *map, room_t room, uint64_t now)
-{
-    if (budgets_grace (self->config.budgets, now))
-        return;
-    if (map && map->eviction && eviction_is_active (map->eviction))
-        s_make_headroom (self, s_map_limit (map->eviction), room, now);
-    if (s_evicts (self))
-        s_make_headroom (self, s_node_limit (self), room, now);
-}
-
-static bool
-s_holds (const storage_t *self, s_limit_t limit)
-{
-    return s_fits (&limit, s_usage (self, limit.eviction), (s_usage_t) { 0, 0 });
-}
-
-bool
-limits_admit_growth (storage_t *self, const map_t *map, uint64_t bytes, uint64_t now)
-{
-    if (self->limits->bytes.share)
-        s_free_destroyed (self, 0);
-    if (!s_holds (self, s_node_limit (self))
-        || (map && map->eviction && !s_holds (self, s_map_limit (map->eviction))))
-        return false;
-    return !self->limits->bytes.share || !metadata_node_bytes (self)
-           || metadata_admit_write (self, limits_bytes_left (self) + (int64_t) bytes, bytes, now);
-}
-
-const char *
-storage_make_room_for_merge (storage_t *self, room_t room, uint64_t now)
-{
-    return s_make_node_room (self, NULL, (s_usage_t) { room.entries, room.bytes }, room.bytes, now);
-}
-
 //  ------------------------------------------------------------------------------------------------
-//  Limits that became smaller
+//  Settings and turns
 
 static void
-s_follow (const storage_t *self, const s_limit_t *limit)
+s_follow (storage_t *self, eviction_t *scope, uint64_t now)
 {
-    s_usage_t usage = s_usage (self, limit->eviction);
-    expiring_room_share (self, limit->eviction ? limit->eviction : &self->limits->eviction);
-    if (limit->entries->share)
-        portion_follow (limit->entries, usage.entries);
-    if (limit->bytes->share)
-        portion_follow (limit->bytes, usage.bytes);
-}
-
-//  Returns true if there is more to do.
-static bool
-s_shrink (storage_t *self, const s_limit_t *limit, unsigned *budget, uint64_t now)
-{
-    s_usage_t usage = s_usage (self, limit->eviction);
-    const s_usage_t before = usage;
-    room_t owed = { 0, 0 };
-    bool is_reducing = !limit->eviction && reduction_owes (self, limits_excess (self), now, &owed);
-    if (!is_reducing)
-        owed.entries = portion_owes (limit->entries, usage.entries);
-    if (limits_have_grace (self, s_left (limit->bytes, usage.bytes), now))
-        owed.bytes = 0;
-    else if (!is_reducing)
-        owed.bytes = portion_owes (limit->bytes, usage.bytes);
-    uint64_t entries = usage.entries - sooner (usage.entries, owed.entries);
-    uint64_t bytes = usage.bytes - sooner (usage.bytes, owed.bytes);
-    bool owes = usage.entries != entries || usage.bytes != bytes, left = true;
-    while (left && *budget && (usage.entries > entries || usage.bytes > bytes)) {
-        left = s_evict (self, limit->eviction, NULL, now);
-        *budget -= left;
-        usage = s_usage (self, limit->eviction);
-    }
-    if (owes)
-        s_follow (self, limit);
-    if (is_reducing)
-        reduction_repay (self, (room_t) { .entries = before.entries - sooner (before.entries, usage.entries),
-                                          .bytes = before.bytes - sooner (before.bytes, usage.bytes) });
-    eviction_debt_repay (self, limit->bytes, before.bytes, usage.bytes, now);
-    portion_done (limit->entries);
-    portion_done (limit->bytes);
-    return owes && left && *budget == 0;
-}
-
-static void
-s_follow_usage (storage_t *self)
-{
-    s_limit_t limit = s_node_limit (self);
-    s_follow (self, &limit);
-    for (uint32_t count = 0; count < S_FOLLOW_MAX && count < self->limits->evictors_count; count++) {
-        self->limits->follow = self->limits->follow + 1 < self->limits->evictors_count
-                                   ? self->limits->follow + 1
-                                   : 0;
-        limit = s_map_limit (self->limits->evictors[self->limits->follow]);
-        s_follow (self, &limit);
-    }
-}
-
-//  Makes room for writes that found their memory taken by metadata. Returns true if there is more to do.
-static bool
-s_repay (storage_t *self, unsigned *budget, uint64_t now)
-{
-    uint64_t debt = metadata_take_debt (self, limits_bytes_left (self));
-    if (debt == 0)
-        return false;
-    bool left = true;
-    while (left && debt && *budget) {
-        uint64_t before = s_usage (self, NULL).bytes;
-        left = s_evict (self, NULL, NULL, now);
-        *budget -= left;
-        debt -= sooner (debt, before - sooner (before, s_usage (self, NULL).bytes));
-    }
-    metadata_defer_debt (self, debt, left);
-    s_follow_usage (self);
-    return left && debt;
-}
-
-bool
-storage_shrink (storage_t *self, uint64_t now)
-{
-    followed_maps_review (self, now);
-    unsigned budget = S_EVICT_TICK;
-    s_limit_t limit = s_node_limit (self);
-    bool more = s_shrink (self, &limit, &budget, now);
-    for (uint32_t at = 0; at < self->limits->evictors_count; at++) {
-        limit = s_map_limit (self->limits->evictors[at]);
-        more = s_shrink (self, &limit, &budget, now) || more;
-    }
-    return s_repay (self, &budget, now) || more;
+    room_t usage = limit_usage (self, scope);
+    limit_settle (scope, usage);
+    footprint_follow (self, scope, usage, now);
 }
 
 void
@@ -894,8 +730,8 @@ storage_set_limits (storage_t *self, const memory_limits_t *limits)
     self->config.entries_limit = (limits->entries + actors - 1) / actors;
     self->config.policy = (map_policy_t) limits->policy;
     s_follow_policy (self);
-    s_set_node_portions (self);
-    s_follow_usage (self);
+    s_set_node_limits (self);
+    limit_settle (limits_node (self), s_node_usage (self));
     directory_t *directory = map_directory (self);
     for (uint32_t number = 0; directory && number < directory->count; number++)
         if (!limits_begin_map (self, directory->slots[directory->room + number]))
@@ -917,7 +753,8 @@ limits_exist (const storage_t *self)
 uint64_t
 limits_most_bytes (const storage_t *self)
 {
-    return self->limits->bytes.share ? portion_most (&self->limits->bytes) : UINT64_MAX;
+    const account_t *account = &limits_node (self)->bytes.account;
+    return account->share ? account_limit (account) : UINT64_MAX;
 }
 
 void
@@ -930,7 +767,14 @@ limits_retry_refresh (storage_t *self)
 void
 limits_turn (storage_t *self, uint64_t now)
 {
-    s_follow_usage (self);
+    struct limits *limits = self->limits;
+    if (limit_exists (&limits->eviction))
+        s_follow (self, &limits->eviction, now);
+    for (uint32_t count = 0; count < S_FOLLOW_MAX && count < limits->evictors_count; count++) {
+        limits->follow = limits->follow + 1 < limits->evictors_count ? limits->follow + 1 : 0;
+        if (limit_exists (limits->evictors[limits->follow]))
+            s_follow (self, limits->evictors[limits->follow], now);
+    }
     self->limits->extra_evictions = 0;
     if (now >= self->limits->metadata.due_at)
         metadata_follow (self, limits_bytes_left (self), now);

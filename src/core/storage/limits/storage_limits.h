@@ -4,26 +4,29 @@
 #define STORAGE_LIMITS_H_INCLUDED
 
 #include "map_limits.h"
-#include "storage/maps/storage_state.h"
-#include "eviction_debt.h"
+#include "storage/budgets/room_verdict.h"
+#include "storage/requests/call.h"
 
-//  Makes room for an entry of `needed` bytes that replaces `keep` (may be NULL), which is
-//  not evicted. Returns NULL, or the reason why there is no room. If that needs too many evictions for one
-//  turn, the write may exceed the limit until ticks have done the rest (eviction_debt.h).
-const char *
-storage_make_room (storage_t *self, const map_t *map, const entry_t *keep, size_t needed, uint64_t now);
-//  True if that refusal is due to a limit of the node, and not to one of the map.
-bool
-limits_is_node_refusal (const char *why);
+//  Makes room for an entry of `needed` bytes under the call's key, whose present entry is not evicted.
+//
+//  A write that cannot evict enough within its turn borrows the rest, if later ticks can evict that. While
+//  more than a sixteenth of the limit is borrowed, the next such write gets ROOM_LATER. The exception is a
+//  pipelined Redis command on a standalone node (`is_in_order` below), because the next command would
+//  overtake it. The gateway limits how much of those it sends (command_order.c).
+room_verdict_t
+storage_make_room (const op_context_t *call, size_t needed);
 //  The same for several entries at once, by their total growth: one function for the map's limits, one for
 //  the node's.
-const char *
-storage_make_room_of_map (storage_t *self, const map_t *map, room_t room, uint64_t now);
-const char *
-storage_make_room_of_node (storage_t *self, room_t room, uint64_t now);
+room_verdict_t
+storage_make_room_of_map (storage_t *self, const map_t *map, room_t room, bool is_in_order, uint64_t now);
+room_verdict_t
+storage_make_room_of_node (storage_t *self, room_t room, bool is_in_order, uint64_t now);
 //  The same for an AP record from another member or the disk, which need not leave room for metadata.
-const char *
+room_verdict_t
 storage_make_room_for_merge (storage_t *self, room_t room, uint64_t now);
+//  Replies TRYAGAIN for ROOM_LATER, and NOMEM for the other refusals. Returns false.
+bool
+call_refuse_room (op_context_t *call, room_verdict_t verdict);
 //  Evicts, where the policies allow it, until there is this much room or a small fraction of each limit. The
 //  map may be NULL, here and in the next function.
 void
@@ -31,14 +34,10 @@ limits_make_headroom (storage_t *self, const map_t *map, room_t room, uint64_t n
 //  True if the limits still hold after a write set has added this many bytes. Evicts nothing.
 bool
 limits_admit_growth (storage_t *self, const map_t *map, uint64_t bytes, uint64_t now);
-//  True if this growth stays within the limits on entries, and exceeds those on bytes by a sixteenth at most.
-//  The map may be NULL.
-bool
-storage_can_overdraw (const storage_t *self, const map_t *map, room_t room);
 //  How much of the workers' reserve a transaction may use, in halves.
 typedef enum { RESERVE_NONE, RESERVE_HALF, RESERVE_WHOLE } reserve_share_t;
-//  The same for workers, who may also exceed the limits on entries by a sixteenth. In a cluster, the whole
-//  reserve of the node is twice as large.
+//  True if this growth exceeds no limit by more than that share of the workers' reserve, which is a
+//  sixteenth. In a cluster, the whole reserve of the node is twice as large. The map may be NULL.
 bool
 storage_fits_worker_reserve (const storage_t *self, const map_t *map, room_t room, reserve_share_t share);
 //  The same for growth that adds no entries, whose limits may therefore be exceeded already.
@@ -50,8 +49,8 @@ storage_can_evict_later (storage_t *self, const map_t *map);
 //  True while a large commit's excess over a limit is going away, because what it replaced is being freed.
 bool
 storage_is_returning_to_limits (const storage_t *self, uint64_t now);
-//  Evicts nothing. Returns NULL, or the limit that this many new bytes would exceed even after eviction.
-const char *
+//  Evicts nothing. Names the limit that this many new bytes would exceed even after eviction.
+room_verdict_t
 storage_check_evictable (storage_t *self, const map_t *map, uint64_t bytes, uint64_t now);
 //  Records that a limit of the node has refused this many bytes.
 void
@@ -62,28 +61,21 @@ storage_alarm_copy (storage_t *self, uint64_t now);
 //  Checks whether it would still be refused. Called once a tick.
 void
 storage_review_alarms (storage_t *self);
-//  Evicts what exceeds limits that became smaller, or what other actors are due. True: there is more to do.
-bool
-storage_shrink (storage_t *self, uint64_t now);
 
-//  What the node's limits leave for this actor: negative if they are exceeded, and INT64_MAX without a limit.
+//  What the node's limit leaves for this actor: negative if it is exceeded, and INT64_MAX without a limit.
+//  What large writes have borrowed counts as free, or one of them would make the node look full.
 int64_t
 limits_bytes_left (const storage_t *self);
-int64_t
-limits_entries_left (const storage_t *self);
-//  By how much the node exceeds its limits.
-room_t
-limits_excess (const storage_t *self);
-//  Asks all actors for a grace (budget.h) while this one takes part in a large commit. Called once a turn.
+//  Asks all actors for a grace (budgets.h) while this one takes part in a large commit. Called once a turn.
 void
 limits_report_intents (storage_t *self, uint64_t now);
-//  True if a recent large commit explains the shortage, so that it may end without evictions.
-bool
-limits_have_grace (const storage_t *self, int64_t bytes_left, uint64_t now);
-//  Evicts from this actor's own partitions for data that another member has sent. Returns the number of bytes
-//  that are still missing.
+
+//  Makes room for a chunk of this many bytes that a learner has received.
+room_verdict_t
+limits_admit_chunk (storage_t *self, const partition_t *part, uint64_t bytes, uint64_t now);
+//  How many more bytes the learners of this actor could store without waiting.
 uint64_t
-limits_evict_for (storage_t *self, uint64_t bytes, uint64_t now);
+limits_intake (const storage_t *self);
 //  True if this many bytes may be stored without room, because other actors or members can evict as much and
 //  are not far behind in doing so.
 bool
@@ -117,7 +109,7 @@ limits_most_bytes (const storage_t *self);
 //  Repeats a limits_refresh that ran out of memory.
 void
 limits_retry_refresh (storage_t *self);
-//  Adjusts the portions of limits to what is used.
+//  Tells the other actors what this one uses. Called once a turn.
 void
 limits_turn (storage_t *self, uint64_t now);
 

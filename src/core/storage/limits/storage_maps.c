@@ -307,7 +307,7 @@ map_make_store (storage_t *self, map_t *map, uint32_t local)
     store->transient = map == self->intents;
     store->hidden = is_companion (map_name (map));
     atomic_store_explicit (&store->notes, map->notes, memory_order_relaxed);
-    store_count (store, self->partitions[local].primary.counted ? &map->tally : NULL);
+    store_count (store, self->partitions[local].memory->is_counted ? &map->tally : NULL);
     atomic_store_explicit (&map->stores[local], store, memory_order_release);
     return store;
 }

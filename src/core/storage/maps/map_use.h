@@ -4,20 +4,20 @@
 #ifndef MAP_USE_H_INCLUDED
 #define MAP_USE_H_INCLUDED
 
-#include "budget.h"
+#include "storage/budgets/budgets.h"
 
 #define MAP_USE_REVIEW_MS 5000  // How often a storage actor looks for empty maps
 #define MAP_USE_LINGER_MS 60000 // An empty map is kept this long, in case it is filled again
 
 typedef struct {
-    budget_pair_t *shared; // NULL if the node has no budgets, or memory was short
-    _Atomic uint64_t own;  // Used instead in that case
+    struct budget_pair *shared; // NULL if the node has no budgets, or memory was short
+    _Atomic uint64_t own;       // Used instead in that case
 } map_use_t;
 
 static inline _Atomic uint64_t *
 map_use_time (map_use_t *self)
 {
-    return self->shared ? &self->shared->used_at : &self->own;
+    return self->shared ? budgets_map_used_at (self->shared) : &self->own;
 }
 
 static inline void

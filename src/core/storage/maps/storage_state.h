@@ -94,9 +94,9 @@ extern const size_t capture_state_size, transactions_state_size, claims_state_si
     queues_state_size,
     replication_state_size;
 //  The same for the private states of each partition.
-extern const size_t partition_capture_size, partition_transactions_size, partition_queues_size,
-    replica_copies_size, replica_journal_size, replica_leading_size, replica_following_size,
-    replica_recovery_size;
+extern const size_t partition_capture_size, partition_transactions_size, partition_memory_size,
+    partition_queues_size, replica_copies_size, replica_journal_size, replica_leading_size,
+    replica_following_size, replica_recovery_size;
 
 //  The cluster's format level; the newest one before the first view.
 static inline unsigned

@@ -45,7 +45,7 @@ typedef struct {
     uint64_t value_max;
     uint64_t memory_limit;   // Bytes for this actor, 0: none
     uint64_t entries_limit;  // Entries for this actor, 0: none
-    struct budgets *budgets; // budget.h: limits shared by the actors, of which the two above are the shares;
+    struct budgets *budgets; // The limits that the actors share, of which the two above are the shares;
                              // NULL: not shared
     map_policy_t policy;     // Eviction at a limit: MAP_POLICY_NODE means the same as MAP_POLICY_NONE
     uint64_t batch_max;      // Most records in one body

@@ -5,7 +5,6 @@
 
 #include "storage/writes/op_context.h"
 #include "storage/ap/ap_impl.h"
-#include "storage/limits/eviction_debt.h"
 #include "scan_page.h"
 #include "monitoring/statistics/stats.h"
 #include "protocol/op_options.h"
@@ -119,9 +118,9 @@ s_store (s_run_t *run, bytes_t value, uint64_t ends)
     if (!run->share && !(run->share = ap_share (self, run->map, run->local, true)))
         return s_no_memory (run);
     ap_change_t change = wire_id_is_in_order (request->id) ? AP_PIPELINED_WRITE : AP_WRITE;
-    const char *why = record_make_room (self, &record, &run->place, change, run->call->moment.now);
-    if (why)
-        return ap_fail (run->call, eviction_debt_is_refusal (why) ? ZGRID_BUSY : ZGRID_NOMEM, why);
+    room_verdict_t room = record_make_room (self, &record, &run->place, change, run->call->moment.now);
+    if (room != ROOM_READY)
+        return ap_fail (run->call, room == ROOM_LATER ? ZGRID_BUSY : ZGRID_NOMEM, room_verdict_text (room));
     if (!s_put (run, &record))
         return s_no_memory (run);
     ap_push (self, run->map, run->local, run->writer);

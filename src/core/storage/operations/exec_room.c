@@ -179,8 +179,8 @@ s_reserve_share (op_context_t *call, const exec_item_t *records, uint32_t count)
 
 //  A map's limits apply to all slices of a transaction together, although the earlier ones are not stored
 //  yet.
-static const char *
-s_make_map_room (op_context_t *call, const map_t *map, promise_t growth, bool is_slice)
+static room_verdict_t
+s_make_map_room (op_context_t *call, const map_t *map, promise_t growth, bool is_slice, bool is_in_order)
 {
     storage_t *storage = call->storage;
     bool defers = growth.deferred_bytes;
@@ -189,24 +189,26 @@ s_make_map_room (op_context_t *call, const map_t *map, promise_t growth, bool is
         for (uint32_t local = 0; local < storage->local_partitions; local++)
             lock_index_add_promises (&storage->partitions[local].locked_keys, hash, &growth);
     }
-    const char *why = defers ? storage_check_evictable (storage, map, growth.deferred_bytes, call->moment.now)
-                             : NULL;
-    return why ? why
-               : storage_make_room_of_map (storage, map, (room_t) { growth.entries, growth.bytes },
-                                           call->moment.now);
+    uint64_t now = call->moment.now;
+    room_verdict_t room = defers ? storage_check_evictable (storage, map, growth.deferred_bytes, now)
+                                 : ROOM_READY;
+    if (room != ROOM_READY)
+        return room;
+    return storage_make_room_of_map (storage, map, (room_t) { growth.entries, growth.bytes }, is_in_order,
+                                     now);
 }
 
-const char *
+room_verdict_t
 exec_make_room (op_context_t *call, const exec_item_t *records, uint32_t count, bool is_slice,
-                promise_t *promise)
+                bool is_in_order, promise_t *promise)
 {
     storage_t *storage = call->storage;
     if (!limits_exist (storage))
-        return NULL;
+        return ROOM_READY;
     reserve_share_t share = s_reserve_share (call, records, count);
     key_index_t seen_maps = { .secret = &storage->secret };
-    const char *why = NULL;
-    for (uint32_t first = 0; first < count && !why; first++) {
+    room_verdict_t room = ROOM_READY;
+    for (uint32_t first = 0; first < count && room == ROOM_READY; first++) {
         bytes_t name = records[first].request.map;
         if (key_index_find (&seen_maps, 0, name) != KEY_INDEX_NONE)
             continue;
@@ -218,13 +220,13 @@ exec_make_room (op_context_t *call, const exec_item_t *records, uint32_t count, 
         promise->deferred_bytes += growth.deferred_bytes;
         if (!key_index_add (&seen_maps, 0, name, first)) {
             call_note_no_memory (call);
-            why = "out of memory";
+            room = ROOM_NO_MEMORY;
         } else if (map && !s_may_overdraw (call, map, growth, share))
-            why = s_make_map_room (call, map, growth, is_slice);
+            room = s_make_map_room (call, map, growth, is_slice, is_in_order);
     }
     key_index_clear (&seen_maps);
-    if (why || s_may_overdraw (call, NULL, *promise, share))
-        return why;
-    return storage_make_room_of_node (storage, (room_t) { promise->entries, promise->bytes },
+    if (room != ROOM_READY || s_may_overdraw (call, NULL, *promise, share))
+        return room;
+    return storage_make_room_of_node (storage, (room_t) { promise->entries, promise->bytes }, is_in_order,
                                       call->moment.now);
 }

@@ -73,21 +73,22 @@ s_make_room (in_place_t *self)
     for (uint32_t at = 0; at < self->joined_count; at++) {
         in_place_actor_t *actor = self->joined[at];
         const op_context_t *call = actor->call;
-        const char *why = NULL;
+        room_verdict_t room = ROOM_READY;
         if (!actor->adds || !in_place_has_limits (call))
             continue;
         if (call->map)
-            why = storage_make_room_of_map (call->storage, call->map, actor->growth, call->moment.now);
-        if (!why)
-            why = storage_make_room_of_node (call->storage, actor->growth, call->moment.now);
-        if (why && eviction_debt_is_refusal (why)) { // A commit from a sandbox can wait
+            room = storage_make_room_of_map (call->storage, call->map, actor->growth, false,
+                                             call->moment.now);
+        if (room == ROOM_READY)
+            room = storage_make_room_of_node (call->storage, actor->growth, false, call->moment.now);
+        if (room == ROOM_LATER) { // A commit from a sandbox can wait
             actor->growth = (room_t) { 0, 0 };
             return in_place_give_up (self, IN_PLACE_DECLINED);
         }
-        if (why) {
+        if (room != ROOM_READY) {
             call->storage->stats->nomem += !self->job->is_pipeline;
             actor->growth = (room_t) { 0, 0 };
-            return in_place_refuse (self, ZGRID_NOMEM, why);
+            return in_place_refuse (self, ZGRID_NOMEM, room_verdict_text (room));
         }
         actor->granted = actor->growth;
     }

@@ -349,9 +349,9 @@ s_restore_entries (op_context_t *call, bytes_t chunk)
         s_write_ap (call, chunk, passed);
         return;
     }
-    const char *why = storage_make_room_of_node (self, room, now);
-    if (why) {
-        call_refuse_room (call, why);
+    room_verdict_t verdict = storage_make_room_of_node (self, room, false, now);
+    if (verdict != ROOM_READY) {
+        call_refuse_room (call, verdict);
         return;
     }
     //  What is in the log has to fit, here and on every copy

@@ -307,19 +307,14 @@ s_make_room (s_exec_t *self)
         call->request = self->asked;
         return call_again (call, S_GARBAGE_RETRY_MS);
     }
-    const char *why = NULL;
-    while (!call->decided) {
-        promise = (promise_t) { 0 };
-        why = exec_make_room (call, self->items + self->conditions, self->records + self->later,
-                              self->is_slice, &promise);
-        if (!why || !eviction_debt_insist (call->storage, wire_id_is_in_order (self->asked->id), why))
-            break;
-    }
-    eviction_debt_stop_insisting (call->storage);
+    room_verdict_t room = ROOM_READY;
+    if (!call->decided)
+        room = exec_make_room (call, self->items + self->conditions, self->records + self->later,
+                               self->is_slice, wire_id_is_in_order (self->asked->id), &promise);
     if (self->later)
         self->promise = promise;
     call->request = self->asked;
-    return !why || call_refuse_room (call, why);
+    return room == ROOM_READY || call_refuse_room (call, room);
 }
 
 static bool

@@ -3,6 +3,7 @@
 #ifndef OPERATIONS_H_INCLUDED
 #define OPERATIONS_H_INCLUDED
 
+#include "storage/budgets/room_verdict.h"
 #include "storage/writes/op_context.h"
 
 //  op_key.c: calls the handler of the call's operation, unless it needs a string and finds a collection.
@@ -67,10 +68,10 @@ bool
 call_reserve_outcomes (op_context_t *call, const exec_item_t *records, uint32_t count);
 
 //  exec_room.c: makes room for everything that a transaction will store, before any of it is executed.
-//  Adds the estimated growth to *promise. Returns NULL, or the limit that prevents it. Changes call->request.
-const char *
+//  Adds the estimated growth to *promise. Changes call->request.
+room_verdict_t
 exec_make_room (op_context_t *call, const exec_item_t *records, uint32_t count, bool is_slice,
-                promise_t *promise);
+                bool is_in_order, promise_t *promise);
 
 //  op_collection.c: QUERY and UPDATE for a caller that has its own draft, and has set op->reply. The first
 //  command runs on the call's place, and further ones on the draft. Storing needs the same place again.

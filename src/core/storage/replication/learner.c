@@ -8,7 +8,6 @@
 #include "base/mem.h"
 #include "storage/feeds/range_sums.h"
 #include "data/backup_files/snapshot_chunk.h"
-#include "storage/limits/replica_room.h"
 #include "storage/limits/storage_limits.h"
 #include "storage/limits/storage_maps.h"
 #include "storage/commit/log_journal.h"
@@ -148,7 +147,6 @@ s_end_chunks (storage_t *self, partition_t *part)
     s_forget_removals (self, part);
     range_sums_end (&part->following->receiver->ranges);
     s_set_state (self, part->following->receiver, S_COMPLETE);
-    part->follower.no_room_since = 0;
 }
 
 static void
@@ -257,7 +255,7 @@ replica_learn_destroyed (storage_t *self, partition_t *part, map_t *map, uint64_
 static uint64_t
 s_credit (const storage_t *self)
 {
-    uint64_t most = REPLICA_CHUNKS * self->config.move_bytes, room = replica_room_intake (self);
+    uint64_t most = REPLICA_CHUNKS * self->config.move_bytes, room = limits_intake (self);
     if (self->logs.halt) // The disk is behind
         return 0;
     if (self->cluster.learning > S_LEARNING)
@@ -660,7 +658,7 @@ s_apply (storage_t *self, partition_t *part, uint64_t flags, bytes_t entries, ui
     if (!s_is_small (self, receiver, flags, entries) || !s_is_sound (receiver, flags, entries))
         return S_BROKEN;
     room_verdict_t room = s_needs_room (self, part, flags, entries)
-                              ? replica_room_admit (self, part, entries.size + receiver->large.size, now)
+                              ? limits_admit_chunk (self, part, entries.size + receiver->large.size, now)
                               : ROOM_READY;
     if (room != ROOM_READY)
         return room == ROOM_LATER ? S_NOT_YET : S_NO_ROOM;

@@ -76,18 +76,12 @@ s_send (void *arg, node_id_t to, uint32_t actor, const peer_message_t *message)
         peer_encode (out, message);
 }
 
-static const char *
+static room_verdict_t
 s_room (void *arg, uint64_t entries, uint64_t bytes, ap_change_t change, uint64_t now)
 {
     room_t room = { entries, bytes };
-    if (change == AP_MERGE)
-        return storage_make_room_for_merge (arg, room, now);
-    const char *why = storage_make_room_of_node (arg, room, now);
-    if (why && eviction_debt_insist (arg, change == AP_PIPELINED_WRITE, why)) {
-        why = storage_make_room_of_node (arg, room, now);
-        eviction_debt_stop_insisting (arg);
-    }
-    return why;
+    return change == AP_MERGE ? storage_make_room_for_merge (arg, room, now)
+                              : storage_make_room_of_node (arg, room, change == AP_PIPELINED_WRITE, now);
 }
 
 static buf_t *

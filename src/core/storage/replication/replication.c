@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "storage/feeds/replica_feed.h"
 #include "storage/ap/ap.h"
-#include "storage/limits/replica_room.h"
+#include "storage/limits/memory_targets.h"
 #include "storage/limits/storage_limits.h"
 #include "storage/commit/barrier.h"
 #include "storage/commit/held_replies.h"
@@ -99,7 +99,7 @@ static void
 s_on_evict (storage_t *self, partition_t *part, const copy_t *copy, const evict_msg_t *evict)
 {
     if (copy->up)
-        replica_room_on_request (
+        memory_targets_set (
             self, part,
             (room_t) { .entries = evict->has_entries ? evict->entries : UINT64_MAX, .bytes = evict->keep });
 }
@@ -417,7 +417,7 @@ replication_close (storage_t *self)
 bool
 replication_ask_for_room (storage_t *self, uint64_t now)
 {
-    return replica_room_tick (self, replica_reply, now);
+    return memory_targets_send (self, replica_reply, now);
 }
 
 uint64_t

@@ -755,13 +755,9 @@ call_make_room (op_context_t *call, size_t value_size)
         return true;
     uint64_t entries = store_entries (call->store);
     size_t needed = slab_block_size (entry_size_for (call->place.key.size, value_size));
-    const char *why = storage_make_room (self, call->map, call->place.entry, needed, call->moment.now);
-    if (why && eviction_debt_insist (self, wire_id_is_in_order (call->request->id), why)) {
-        why = storage_make_room (self, call->map, call->place.entry, needed, call->moment.now);
-        eviction_debt_stop_insisting (self);
-    }
-    if (why && !(limits_is_node_refusal (why) && election_reserve_admit (call)))
-        return call_refuse_room (call, why);
+    room_verdict_t room = storage_make_room (call, needed);
+    if (room != ROOM_READY && !(room == ROOM_NODE_FULL && election_reserve_admit (call)))
+        return call_refuse_room (call, room);
     if (entries != store_entries (call->store))
         call->place = store_find (call->store, call->place.hash, call->place.key);
     return true;

@@ -6,7 +6,7 @@
 #include "lib/test.h"
 #include "data/locks/lock.h"
 #include "storage/limits/storage_limits.h"
-#include "storage/maps/budget.h"
+#include "storage/budgets/budgets.h"
 #include "storage/limits/metadata_memory.h"
 #include "monitoring/statistics/stats.h"
 

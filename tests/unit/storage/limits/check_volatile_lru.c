@@ -1,10 +1,11 @@
-//  check_expiring_room: volatile-lru evicts only entries with a TTL, wherever they are, and rejects writes
+//  check_volatile_lru: volatile-lru evicts only entries with a TTL, wherever they are, and rejects writes
 //  once none is left.
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 
 #include "lib/rig.h"
 #include "lib/test.h"
+#include "storage/budgets/budget.h"
 #include "storage/limits/storage_limits.h"
 
 #define HOUR "px=3600000"
@@ -30,8 +31,8 @@ s_teardown (void)
 {
     rig_verify (&s_rig);
     rig_close (&s_rig);
-    ck_assert_uint_eq (atomic_load (&budgets_node (s_budgets)->entries.expiring), 0);
-    ck_assert_uint_eq (atomic_load (&budgets_node (s_budgets)->bytes.expiring), 0);
+    ck_assert_uint_eq (budget_totals (&budgets_node (s_budgets)->entries).reducible, 0);
+    ck_assert_uint_eq (budget_totals (&budgets_node (s_budgets)->bytes).reducible, 0);
     budgets_destroy (&s_budgets);
 }
 
@@ -65,7 +66,7 @@ s_fill (const char *prefix)
     return count;
 }
 
-TEST_CASE ("expiring_room", .teardown = s_teardown, .timeout = TEST_TIMEOUT);
+TEST_CASE ("volatile-lru", .teardown = s_teardown, .timeout = TEST_TIMEOUT);
 
 TEST_LOOP (entries_without_a_ttl_displace_the_others_and_are_then_rejected, 1, 5)
 {

@@ -1,7 +1,7 @@
 //  check_budget: storage actors of a node keep to one limit together: any of them may use what the others do
 //  not need, small limits are exact, and who came late gets its share.
 //  SPDX-License-Identifier: MPL-2.0
-#include "storage/maps/budget.h"
+#include "storage/budgets/budget.h"
 
 #include <stdio.h>
 
@@ -41,7 +41,7 @@ s_tear_down (void)
         budget_pair_t *node = budgets_node (s_budgets);
         ck_assert_int_eq (atomic_load (&node->entries.left), (int64_t) atomic_load (&node->entries.limit));
         ck_assert_int_eq (atomic_load (&node->bytes.left), (int64_t) atomic_load (&node->bytes.limit));
-        ck_assert_int_eq (atomic_load (&node->bytes.claimed), 0);
+        ck_assert_uint_eq (budget_totals (&node->bytes).reporters, 0);
     }
     budgets_destroy (&s_budgets);
 }
@@ -197,6 +197,28 @@ TEST_LOOP (an_actor_without_entries_borrows_from_those_that_can_evict, 0, 2)
     ck_assert_uint_le (s_entries (), 160);
 }
 
+//  No tick comes between the writes, and the first ones all go to one actor.
+TEST_LOOP (a_skewed_fill_makes_no_write_fail_where_only_a_map_evicts, 0, 2)
+{
+    enum { LIMIT = 1000 };
+    s_open (LIMIT, 0, MAP_POLICY_NONE);
+    rig_pass (&s_rig, 1000);
+    s_limit_map (0, MAP_POLICY_LRU);
+    char key[16];
+    for (unsigned number = 0; number < 2 * LIMIT; number++) {
+        snprintf (key, sizeof key, "{tag}%u", number);
+        assert (rig_do (&s_rig, OP_PUT, key, "value", "").status == ZGRID_OK);
+    }
+    for (unsigned number = 0; number < LIMIT / 2; number++) {
+        snprintf (key, sizeof key, "key%u", number);
+        rig_request_t put = rig_words (OP_PUT, key, "value", "");
+        put.map = bytes_str (_i ? "permanent" : "m");
+        ck_assert_uint_eq (rig_ask (&s_rig, &put).status, ZGRID_OK);
+    }
+    rig_pass (&s_rig, 1000);
+    ck_assert (s_entries () <= LIMIT && s_entries () >= LIMIT * 9 / 10);
+}
+
 //  One actor's keys filled the cache before all others came.
 TEST (who_comes_late_gets_its_share)
 {
@@ -307,31 +329,45 @@ TEST (what_the_process_takes_makes_the_limit_smaller)
     enum { MB = 1 << 20 };
     s_budgets = budgets_new ();
     budget_t *bytes = &budgets_node (s_budgets)->bytes;
-    portion_t portion = { 0 };
+    account_t account = { .budget = bytes };
     budgets_set_limits (s_budgets, &(memory_limits_t) { .process = 100 * MB });
-    portion_set (&portion, bytes, 100 * MB);
-    ck_assert (portion_covers (&portion, 40 * MB));
-    portion_follow (&portion, 40 * MB);
+    account_set_share (&account, 100 * MB);
+    ck_assert (account_covers (&account, 40 * MB));
+    account_settle (&account, 40 * MB);
     //  30 MB are something else's: 30 may still come
     ck_assert_int_eq (budgets_process (s_budgets, 70 * MB, 1000), PRESSURE_NONE);
-    ck_assert (portion_covers (&portion, 69 * MB));
-    ck_assert (!portion_covers (&portion, 71 * MB));
-    portion_follow (&portion, 60 * MB);
+    ck_assert (account_covers (&account, 69 * MB));
+    ck_assert (!account_covers (&account, 71 * MB));
+    account_settle (&account, 60 * MB);
     //  Full: a part has to go each second, not more
     ck_assert_int_eq (budgets_process (s_budgets, 103 * MB, 2000), PRESSURE_FULL);
-    uint64_t owes = portion_owes (&portion, 60 * MB);
-    ck_assert (owes > 0 && owes <= 4 * MB);
-    portion_follow (&portion, 60 * MB - owes);
-    portion_done (&portion);
+    int64_t excess = -account_left (&account, 60 * MB);
+    ck_assert (excess > 0 && excess <= 4 * MB);
+    account_settle (&account, (uint64_t) (60 * MB - excess));
     uint64_t limit = atomic_load (&bytes->limit);
     ck_assert_int_eq (budgets_process (s_budgets, 103 * MB, 2100), PRESSURE_FULL);
     ck_assert_uint_eq (atomic_load (&bytes->limit), limit);
     ck_assert_int_eq (budgets_process (s_budgets, 120 * MB, 2200), PRESSURE_OVER);
-    ck_assert_uint_le (portion_capacity (&portion), 40 * MB); // Although the limit has not fallen yet
+    ck_assert_uint_le (account_capacity (&account), 40 * MB); // Although the limit has not fallen yet
     ck_assert_int_eq (budgets_process (s_budgets, 99 * MB, 2300), PRESSURE_OVER); // Not yet
     ck_assert_int_eq (budgets_process (s_budgets, 50 * MB, 2400), PRESSURE_NONE);
-    ck_assert_uint_eq (portion_capacity (&portion), portion_most (&portion));
-    portion_set (&portion, NULL, 0);
+    ck_assert_uint_eq (account_capacity (&account), account_limit (&account));
+    account_close (&account);
+}
+
+TEST (outdated_replicas_count_only_while_the_process_is_too_large)
+{
+    enum { MB = 1 << 20 };
+    s_budgets = budgets_new ();
+    budgets_set_limits (s_budgets, &(memory_limits_t) { .bytes = 50 * MB, .process = 100 * MB });
+    account_t account = { .budget = &budgets_node (s_budgets)->bytes, .share = 50 * MB };
+    account_settle (&account, 60 * MB);
+    account_report (&account, &(budget_report_t) { .unsynced = 30 * MB });
+    ck_assert (account_covers (&account, 61 * MB));
+    budgets_process (s_budgets, 101 * MB, 1000);
+    ck_assert (!account_covers (&account, 62 * MB));
+    ck_assert_uint_eq (budget_totals (account.budget).fixed, (uint64_t) 30 * MB);
+    account_close (&account);
 }
 
 TEST (one_collection_cannot_outgrow_the_limit)
@@ -374,38 +410,49 @@ TEST (the_grace_of_a_large_commit_ends_although_small_ones_continue)
     ck_assert_uint_eq (budgets_grace (s_budgets, 20000), 0);
 }
 
+static account_t
+s_other_actor (void)
+{
+    return (account_t) { .budget = &budgets_node (s_budgets)->bytes, .share = 1 };
+}
+
+static void
+s_hold (account_t *account, uint64_t bytes)
+{
+    account_settle (account, bytes);
+    account_report (account, &(budget_report_t) { .fixed = bytes });
+}
+
 //  Another actor has stored a collection, and has yet to free the one that this replaces.
 TEST_LOOP (a_large_commit_causes_evictions_only_if_its_excess_lasts, 0, 2)
 {
-    portion_t other = { 0 };
     s_open (0, 4000000, MAP_POLICY_LRU);
     for (unsigned number = 0; number < 2000; number++)
         s_do (OP_PUT, number, 1000);
-    portion_set (&other, &budgets_node (s_budgets)->bytes, 1);
+    account_t other = s_other_actor ();
     budgets_report_intents (s_budgets, 1000000, s_rig.moment.now);
-    portion_follow (&other, 3000000);
+    s_hold (&other, 3000000);
     rig_pass (&s_rig, 1500);
     ck_assert_uint_eq (s_entries (), 2000);
-    portion_follow (&other, _i ? 3000000 : 0);
+    s_hold (&other, _i ? 3000000 : 0);
     rig_pass (&s_rig, 10000);
     ck_assert (_i ? s_entries () < 1100 : s_entries () == 2000);
-    portion_set (&other, NULL, 0);
+    account_close (&other);
 }
 
 TEST (an_excess_counts_as_passing_only_while_garbage_is_being_freed)
 {
-    portion_t other = { 0 };
     s_open (0, 4000000, MAP_POLICY_LRU);
     const storage_t *storage = s_rig.storage[0];
     uint64_t now = s_rig.moment.now;
-    portion_set (&other, &budgets_node (s_budgets)->bytes, 1);
+    account_t other = s_other_actor ();
     budgets_report_intents (s_budgets, 1000000, now);
     budgets_report_garbage (s_budgets, now);
     ck_assert (!storage_is_returning_to_limits (storage, now));
-    portion_follow (&other, 5000000);
+    s_hold (&other, 5000000);
     ck_assert (storage_is_returning_to_limits (storage, now));
     ck_assert (!storage_is_returning_to_limits (storage, now + 1000));
     budgets_report_garbage (s_budgets, now + 60000); // The grace has ended by then, so eviction takes over
     ck_assert (!storage_is_returning_to_limits (storage, now + 60000));
-    portion_set (&other, NULL, 0);
+    account_close (&other);
 }

@@ -1,4 +1,4 @@
-//  check_eviction_debt: large writes to a full cache succeed, and no turn evicts much for them.
+//  check_large_writes: large writes to a full cache succeed, and no turn evicts much for them.
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 
@@ -140,7 +140,7 @@ s_put_together (uint64_t id, unsigned count, size_t size)
     return stored;
 }
 
-TEST_CASE ("eviction debt", .teardown = s_teardown, .timeout = TEST_TIMEOUT);
+TEST_CASE ("large writes", .teardown = s_teardown, .timeout = TEST_TIMEOUT);
 
 //  With eight actors, the value is three times as large as its actor's share.
 TEST_LOOP (a_large_write_succeeds_at_once_and_ticks_restore_the_limit, 0, 4)
@@ -157,14 +157,14 @@ TEST (the_next_large_write_waits_and_small_writes_cannot_starve_it)
 {
     s_open_full (2, MAP_POLICY_LRU, LIMIT);
     s_put_large ("first");
-    ck_assert (budgets_have_eviction_debt (s_budgets, s_rig.moment.now));
+    ck_assert (budgets_have_waiting_writes (s_budgets, s_rig.moment.now));
     ck_assert_uint_gt (s_put_large ("second"), 0);
     ck_assert_uint_le (s_held (), LIMIT + LIMIT / 16 + LARGE);
     s_await_limit (LIMIT);
     ck_assert (s_has ("second"));
     ck_assert_uint_eq (rig_stats (&s_rig).nomem, 0);
     rig_pass (&s_rig, 1000);
-    ck_assert (!budgets_have_eviction_debt (s_budgets, s_rig.moment.now));
+    ck_assert (!budgets_have_waiting_writes (s_budgets, s_rig.moment.now));
 }
 
 TEST (a_write_that_has_waited_for_two_seconds_is_admitted)
@@ -215,14 +215,13 @@ TEST (a_write_is_rejected_if_too_little_could_be_evicted)
     ck_assert_uint_le (s_evicted () - before, MOST_PER_TURN);
 }
 
-TEST (the_debt_does_not_make_the_node_look_full)
+TEST (what_is_borrowed_does_not_make_the_node_look_full)
 {
     s_open_full (1, MAP_POLICY_LRU, LIMIT);
     s_put_large ("large");
     ck_assert (!limits_is_far_over (s_rig.storage[0]));
     ck_assert (storage_fits_worker_reserve (s_rig.storage[0], NULL, (room_t) { 1, 1000 }, RESERVE_WHOLE));
-    //  An excess that nobody has reduced for a while is real.
-    s_rig.moment.now += EVICTION_DEBT_PATIENCE_MS;
+    //  An excess that cannot be evicted is real.
     storage_set_limits (s_rig.storage[0], &(memory_limits_t) { .bytes = LIMIT, .policy = MAP_POLICY_NONE });
     storage_tick (s_rig.storage[0], s_rig.moment.now);
     ck_assert (limits_is_far_over (s_rig.storage[0]));

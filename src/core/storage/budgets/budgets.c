@@ -1,16 +1,12 @@
-//  budget: see budget.h.
+//  budgets: see budgets.h.
 //  SPDX-License-Identifier: MPL-2.0
-#include "budget.h"
+#include "budgets.h"
 
 #include "base/hash.h"
 #include "base/mem.h"
 #include "cluster/view/view.h"
 #include "base/sizing.h"
-
-#define S_BLOCKS 64 // A portion follows its share's size in so many steps, small ones one by one;
-#define S_FINE 16   // and in finer ones when nothing is left
-//  An actor that had to overdraw is not asked to give back meanwhile: others make up for it
-#define S_SPARED_TICKS 16
+#include "budget.h"
 
 #define S_SLACK 16 // Fractions of the process's limit, and of the entries' size, that one step changes
 #define S_STEP_MS 1000
@@ -20,144 +16,11 @@
 #define S_GRACE_FACTOR 6 // A stored collection is up to this many times as large as its intents
 #define S_GRACE_MS 2000
 #define S_GARBAGE_MS 250           // Steps are a millisecond apart, but may reach a replica in bursts
-#define S_DEBT_MS 300              // Longer than the time between two ticks
+#define S_WAITING_MS 300           // Longer than the time between two ticks
 #define S_GRACE_BYTES_PER_MS 32768 // Deleted collections are freed faster than this
 
-void
-budget_set (budget_t *self, uint64_t limit)
-{
-    uint64_t before = atomic_exchange (&self->limit, limit);
-    if (limit != before)
-        atomic_fetch_add (&self->left, (int64_t) (limit - before));
-}
-
-static void
-s_return (portion_t *self, uint64_t amount)
-{
-    self->held -= amount;
-    atomic_fetch_add (&self->budget->left, (int64_t) amount);
-}
-
-void
-portion_set (portion_t *self, budget_t *budget, uint64_t share)
-{
-    if (self->budget && self->budget != budget)
-        s_return (self, self->held);
-    if (self->budget != budget)
-        self->held = 0;
-    self->budget = budget;
-    self->share = share;
-    if (!budget)
-        self->held = share;
-}
-
-bool
-portion_take (portion_t *self, uint64_t needed)
-{
-    if (!self->budget)
-        return false;
-    uint64_t more = needed - self->held, block = self->share / S_BLOCKS, take;
-    int64_t left = atomic_load_explicit (&self->budget->left, memory_order_relaxed);
-    do {
-        if (left < 0 || (uint64_t) left < more) {
-            if (needed <= self->share / 2
-                && !atomic_load_explicit (&self->budget->wanted, memory_order_relaxed))
-                atomic_store (&self->budget->wanted, true);
-            return false;
-        }
-        take = more > block ? more : (uint64_t) left < block ? (uint64_t) left : block;
-    } while (!atomic_compare_exchange_weak (&self->budget->left, &left, left - (int64_t) take));
-    self->held += take;
-    return true;
-}
-
-uint64_t
-portion_most (const portion_t *self)
-{
-    return self->budget ? atomic_load_explicit (&self->budget->limit, memory_order_relaxed) : self->share;
-}
-
-uint64_t
-portion_capacity (const portion_t *self)
-{
-    uint64_t most = portion_most (self), target = self->budget ? atomic_load (&self->budget->target) : 0;
-    return target && target < most ? target : most;
-}
-
-uint64_t
-portion_room (const portion_t *self, uint64_t used)
-{
-    int64_t left = self->budget ? atomic_load_explicit (&self->budget->left, memory_order_relaxed) : 0;
-    uint64_t most = self->held + (left > 0 ? (uint64_t) left : 0);
-    return self->share == 0 ? UINT64_MAX : most > used ? most - used : 0;
-}
-
-void
-portion_overdraw (portion_t *self, uint64_t needed)
-{
-    if (self->budget && needed > self->held) {
-        atomic_fetch_sub (&self->budget->left, (int64_t) (needed - self->held));
-        self->held = needed;
-        self->spared = S_SPARED_TICKS;
-        self->spared_below = UINT64_MAX;
-    }
-}
-
-void
-portion_follow (portion_t *self, uint64_t used)
-{
-    if (!self->budget)
-        return;
-    if (used > self->held) { // Copies are accepted even without room
-        atomic_fetch_sub (&self->budget->left, (int64_t) (used - self->held));
-        self->held = used;
-        return;
-    }
-    uint64_t spare = self->held - used, block = self->share / S_BLOCKS;
-    if (spare > 2 * block)
-        s_return (self, spare - block);
-    else if (spare > block / S_FINE && atomic_load_explicit (&self->budget->left, memory_order_relaxed) <= 0)
-        s_return (self, spare);
-}
-
-uint64_t
-portion_owes (portion_t *self, uint64_t used)
-{
-    if (self->share == 0)
-        return 0;
-    if (!self->budget)
-        return used > self->share ? used - self->share : 0;
-    if (self->spared && used <= self->spared_below) {
-        self->spared--;
-        return 0;
-    }
-    int64_t left = atomic_load (&self->budget->left) + atomic_load (&self->budget->claimed);
-    uint64_t debt = left < 0 ? (uint64_t) -left : 0, above = used > self->share ? used - self->share : 0;
-    //  Actors above their share give back first, those with little last
-    uint64_t owes = above                    ? debt / 2 + (debt > 0)
-                    : used > self->share / 2 ? debt / 4 + (debt > 0)
-                                             : debt / 16;
-    if (above && atomic_exchange (&self->budget->wanted, false))
-        owes = owes > above / 8 + 1 ? owes : above / 8 + 1;
-    uint64_t most = self->spared ? used - self->spared_below : used;
-    self->claimed = owes < most ? owes : most;
-    if (self->claimed)
-        atomic_fetch_add (&self->budget->claimed, (int64_t) self->claimed);
-    return self->claimed;
-}
-
-void
-portion_done (portion_t *self)
-{
-    if (self->claimed)
-        atomic_fetch_sub (&self->budget->claimed, (int64_t) self->claimed);
-    self->claimed = 0;
-}
-
-//  ------------------------------------------------------------------------------------------------
-
 typedef struct s_map {
-    budget_pair_t pair; // Must be first: what other portions read
+    budget_pair_t pair; // Must be first, because budgets_leave gets its address
     struct s_map *next;
     uint32_t users;
     size_t size;
@@ -174,7 +37,7 @@ struct budgets {
     _Atomic uint64_t working;             // See budgets_add_working
     uint64_t working_peak, working_until; // Its recent maximum, and for how long that counts
     uint64_t overhead;                    // What the process needed beyond its entries before that
-    _Atomic uint64_t grace_bytes, grace_until, garbage_until, debt_until;
+    _Atomic uint64_t grace_bytes, grace_until, garbage_until, waiting_until;
     _Atomic bool evicts;
     _Atomic uint64_t history[SIZING_ACTORS_MAX]; // Bytes, by storage actor
     atomic_flag busy; // Guards the list; held briefly when a map or its limits come or go
@@ -286,16 +149,16 @@ budgets_are_freeing_garbage (const budgets_t *self, uint64_t now)
 }
 
 void
-budgets_report_eviction_debt (budgets_t *self, uint64_t now)
+budgets_report_waiting_writes (budgets_t *self, uint64_t now)
 {
     if (self)
-        self->debt_until = now + S_DEBT_MS;
+        self->waiting_until = now + S_WAITING_MS;
 }
 
 bool
-budgets_have_eviction_debt (const budgets_t *self, uint64_t now)
+budgets_have_waiting_writes (const budgets_t *self, uint64_t now)
 {
-    return self && now < self->debt_until;
+    return self && now < self->waiting_until;
 }
 
 //  The part of the process's growth that working memory explains.
@@ -417,6 +280,12 @@ budgets_leave (budgets_t *self, budget_pair_t *pair)
     s_unlock (self);
     if (last)
         mem_free (map);
+}
+
+_Atomic uint64_t *
+budgets_map_used_at (budget_pair_t *pair)
+{
+    return &pair->used_at;
 }
 
 //  This is max-min fairness: actors below the level keep what they have, and the others divide the rest.

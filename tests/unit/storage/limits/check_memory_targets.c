@@ -1,4 +1,4 @@
-//  replica_room: a member at its memory limit makes room for its replicas, and only primaries evict.
+//  check_memory_targets: a member at its memory limit makes room for its replicas, and only primaries evict.
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 
@@ -222,8 +222,9 @@ TEST (former_replicas_cause_neither_evictions_nor_rejected_writes_at_a_start)
     s_copies.view->agreed.policy = MAP_POLICY_LRU;
     s_set_fit (0, FIT_UNCHECKED);
     s_fill ("cache", 100);
-    budgets_node (s_budgets)->bytes.left -= (int64_t) former;
-    budgets_node (s_budgets)->bytes.unsynced += former;
+    account_t other = { .budget = &budgets_node (s_budgets)->bytes, .share = S_LIMIT };
+    account_settle (&other, former);
+    account_report (&other, &(budget_report_t) { .unsynced = former });
     s_run (100);
     s_fill ("cache", 100);
     s_set_fit (0, FIT_ENOUGH);
@@ -239,10 +240,8 @@ TEST (a_write_during_a_reduction_evicts_only_what_it_needs)
     s_fill ("cache", 300);
     s_run (100);
     storage_set_limits (s_copies.storage[0], &(memory_limits_t) { .entries = 30, .policy = MAP_POLICY_LRU });
-    s_run (20);
-    s_fill ("cache", 10);
-    ck_assert_uint_ge (storage_stats (s_copies.storage[0])->entries, 290);
-    ck_assert_uint_le (storage_stats (s_copies.storage[0])->entries, 300);
+    s_fill ("cache", 10); // The excess is left to the ticks
+    ck_assert_uint_eq (storage_stats (s_copies.storage[0])->entries, 300);
 }
 
 //  With one copy there are no backups to wait for, and older members cannot be asked for entries.
