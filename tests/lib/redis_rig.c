@@ -452,3 +452,26 @@ redis_rig_set_users (redis_rig_t *self, users_t **users_p, const char *text)
     redis_rig_turn (self);
     users_destroy (&before);
 }
+
+void
+redis_rig_claim (redis_rig_t *self, const char *name)
+{
+    buf_t records = BUF_INIT, body = BUF_INIT, out = BUF_INIT;
+    const bytes_t map = bytes_str ("default"), key = bytes_str (name);
+    const value_t age = value_int (300);
+    wire_add_array (&records, 2);
+    wire_add_array (&records, 0);
+    wire_add_array (&records, 1);
+    wire_request (&records, 1, OP_CLAIM, map, &key, &age, &(options_t) { .given = OPT_px, .px = 2000 });
+    wire_begin (&body);
+    wire_request (&body, 1, OP_EXEC, map, &key,
+                  &(value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&records) },
+                  &(options_t) { .given = OPT_ticket, .ticket = self->moment.now });
+    request_batch_t batch = { .moment = self->moment, .body_size = body.size };
+    bool is_done = wire_open (buf_bytes (&body), &batch.reader)
+                   && !storage_batch (self->storage, &batch, &out, SIZE_MAX);
+    assert (is_done);
+    buf_clear (&records);
+    buf_clear (&body);
+    buf_clear (&out);
+}

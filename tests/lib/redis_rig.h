@@ -73,6 +73,10 @@ redis_rig_turn (redis_rig_t *self);
 void
 redis_rig_pass (redis_rig_t *self, uint64_t milliseconds);
 
+//  Claims a key of the default map for 2 seconds, as a router would.
+void
+redis_rig_claim (redis_rig_t *self, const char *name);
+
 //  Sends and compares: the first talk. Asserts.
 void
 redis_rig_says (redis_rig_t *self, const char *request, const char *reply);

@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "lib/redis_rig.h"
 #include "lib/test.h"
-#include "storage/storage.h"
 
 #define S_TRANSACTION "MULTI\r\nINCR a\r\nINCR b\r\nEXEC\r\n"
 #define S_QUEUED "+OK\r\n+QUEUED\r\n+QUEUED\r\n"
@@ -21,29 +20,6 @@ s_tear_down (void)
     redis_rig_close (&s_rig);
 }
 
-//  Claims a key for 2 seconds, as a router would.
-static void
-s_claim (const char *name)
-{
-    buf_t records = BUF_INIT, body = BUF_INIT, out = BUF_INIT;
-    const bytes_t map = bytes_str ("default"), key = bytes_str (name);
-    const value_t age = value_int (300);
-    wire_add_array (&records, 2);
-    wire_add_array (&records, 0);
-    wire_add_array (&records, 1);
-    wire_request (&records, 1, OP_CLAIM, map, &key, &age, &(options_t) { .given = OPT_px, .px = 2000 });
-    wire_begin (&body);
-    wire_request (&body, 1, OP_EXEC, map, &key,
-                  &(value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&records) },
-                  &(options_t) { .given = OPT_ticket, .ticket = s_rig.moment.now });
-    request_batch_t batch = { .moment = s_rig.moment, .body_size = body.size };
-    ck_assert (wire_open (buf_bytes (&body), &batch.reader));
-    ck_assert (!storage_batch (s_rig.storage, &batch, &out, SIZE_MAX));
-    buf_clear (&records);
-    buf_clear (&body);
-    buf_clear (&out);
-}
-
 static void
 s_pass (uint64_t milliseconds)
 {
@@ -56,7 +32,7 @@ TEST_CASE ("claimed keys", .setup = s_set_up, .teardown = s_tear_down, .timeout 
 TEST_LOOP (a_transaction_waits_for_a_claim_and_holds_no_locks_meanwhile, 0, 2)
 {
     redis_rig_words (&s_rig, _i ? "SET a 0 EX 100" : "SET b 0 EX 100", "+OK");
-    s_claim (_i ? "a" : "b");
+    redis_rig_claim (&s_rig, _i ? "a" : "b");
     redis_rig_says (&s_rig, S_TRANSACTION, S_QUEUED);
     s_pass (1900);
     redis_rig_send (&s_rig, 1, bytes_str (_i ? "GET b\r\n" : "GET a\r\n"));
@@ -67,12 +43,12 @@ TEST_LOOP (a_transaction_waits_for_a_claim_and_holds_no_locks_meanwhile, 0, 2)
 
 TEST (a_series_of_claims_does_not_make_it_time_out)
 {
-    s_claim ("a");
+    redis_rig_claim (&s_rig, "a");
     redis_rig_says (&s_rig, S_TRANSACTION, S_QUEUED);
     s_pass (1000);
-    s_claim ("b");
+    redis_rig_claim (&s_rig, "b");
     s_pass (1900);
-    s_claim ("a");
+    redis_rig_claim (&s_rig, "a");
     s_pass (200);
     redis_rig_says (&s_rig, "", "*2\r\n:1\r\n:1\r\n");
 }

@@ -332,6 +332,30 @@ TEST_LOOP (the_second_attempt_locks_out_other_writers, 0, 6)
     ck_assert (gateway_is_idle (s_rig.gateway));
 }
 
+//  The claimed key is the only one, or is in the first or the second of two partitions.
+TEST_LOOP (the_second_attempt_leaves_a_claimed_key_to_its_claimant, 0, 3)
+{
+    static const struct {
+        const char *text, *keys;
+    } rows[] = { { "RIVAL n;INCR n", "n" },
+                 { "RIVAL n;INCR a;INCR n", "a n" },
+                 { "RIVAL n;INCR b;INCR n", "b n" } };
+    redis_rig_set_view (&s_rig, 1, FEATURE_SHARED_COMMITS, 1);
+    s_rival_writes_max = 1;
+    s_rig.hold = OP_EXEC;
+    s_eval (0, rows[_i].text, rows[_i].keys);
+    redis_rig_claim (&s_rig, "n");
+    s_rig.hold = OP_NONE;
+    for (unsigned step = 0; step < 190; step++)
+        redis_rig_pass (&s_rig, 10);
+    ck_assert_str_eq (s_said (0), "");
+    redis_rig_send (&s_rig, 1, bytes_str ("MGET n a b\r\n")); // It holds no locks meanwhile
+    ck_assert_str_eq (s_said (1), "*3\r\n$1\r\n1\r\n$-1\r\n$-1\r\n");
+    for (unsigned step = 0; step < 30; step++)
+        redis_rig_pass (&s_rig, 10);
+    ck_assert_str_eq (s_said (0), ":2\r\n");
+}
+
 TEST (scripts_queued_behind_a_conflict_lock_at_once)
 {
     s_rig.hold = OP_EXEC;

@@ -501,7 +501,7 @@ s_read_unlocked (optimistic_t *self)
 }
 
 static void
-s_retry (optimistic_t *self);
+s_retry (optimistic_t *self, bool has_met_claim);
 
 static void
 s_reserved (redis_request_t *request, const reply_t *reply, uint64_t mark)
@@ -513,7 +513,7 @@ s_reserved (redis_request_t *request, const reply_t *reply, uint64_t mark)
     if (reply->status == ZGRID_OK)
         s_read_unlocked (self);
     else
-        s_retry (self);
+        s_retry (self, refusal_is (reply, REFUSAL_CLAIMED));
 }
 
 //  Reservations are sent with the gateway's own permissions, so the user's are checked here. Unlocked reads
@@ -562,11 +562,21 @@ optimistic_unlock (optimistic_t *self)
     reservation_release (&self->reservation);
 }
 
+//  Without this, a series of commands with locks would starve a native transaction that has claimed the keys.
+//  The commit that follows may wait for half of the deadline, so a command yields only in its first quarter.
+static bool
+s_yields_to_claims (const optimistic_t *self)
+{
+    const gateway_t *gateway = self->request->gateway;
+    return gateway_level (gateway) >= FEATURE_SHARED_COMMITS && self->conflicts < S_CONFLICTS_MAX / 2
+           && gateway_now (gateway) + gateway_config (gateway)->deadline * 3 / 4 < self->deadline;
+}
+
 static void
 s_read (optimistic_t *self)
 {
     bool is_paged = gateway_level (self->request->gateway) >= FEATURE_NODE_PAGES;
-    if (!self->conflicts || self->cannot_reserve || !s_may_reserve (self))
+    if (!self->conflicts || self->cannot_reserve || self->has_met_claim || !s_may_reserve (self))
         optimistic_unlock (self);
     else if (!self->reservation
              && (self->reservation = reservation_new (self->request, &self->keys, s_store_key)))
@@ -582,7 +592,7 @@ s_read (optimistic_t *self)
     if (!self->reservation)
         s_read_unlocked (self);
     else if (optimistic_claim_reads (self, 0, self->keys.count, true))
-        reservation_acquire (self->reservation, s_reserved);
+        reservation_acquire (self->reservation, s_yields_to_claims (self), s_reserved);
 }
 
 void
@@ -672,8 +682,9 @@ optimistic_start (optimistic_t *self, uint64_t number)
 //  Committing
 
 static void
-s_retry (optimistic_t *self)
+s_retry (optimistic_t *self, bool has_met_claim)
 {
+    self->has_met_claim = has_met_claim;
     reservation_release (&self->reservation);
     if (self->conflicts == 0 && self->queue)
         self->queue->locked_turns = S_LOCKED_TURNS;
@@ -782,7 +793,7 @@ s_committed (redis_request_t *request, const reply_t *reply, uint64_t mark)
     if (self->changes.is_sliced && self->conflicts < S_SLICED_ATTEMPTS)
         optimistic_renew_deadline (self);
     if (reply->status == ZGRID_MISMATCH || reply->status == ZGRID_LOCKED) {
-        s_retry (self);
+        s_retry (self, false);
         return;
     }
     if (s_is_refusal (reply))
@@ -858,7 +869,7 @@ optimistic_commit (optimistic_t *self)
     if (changes->is_sliced ? !changes->slices && !changes->records.failed : !s_add_conditions (self))
         s_publish_and_finish (self, (reply_t) { .status = ZGRID_OK });
     else if (changes->slices && self->users_changes != gateway_users_changes (request->gateway))
-        s_retry (self);
+        s_retry (self, false);
     else if (changes->slices && self->verdict != ACL_ALLOWED)
         request_refuse (request, self->verdict);
     else {
@@ -877,7 +888,7 @@ s_record_committed (redis_request_t *request, const reply_t *reply, uint64_t mar
 {
     (void) mark;
     if (reply->status == ZGRID_MISMATCH || reply->status == ZGRID_EXISTS || reply->status == ZGRID_NOTFOUND)
-        s_retry (s_of (request));
+        s_retry (s_of (request), false);
     else
         s_finish (s_of (request), reply);
 }

@@ -60,6 +60,7 @@ struct optimistic {
     uint64_t deadline;
     uint32_t conflicts;
     bool cannot_reserve;
+    bool has_met_claim; // The next attempt takes no locks, so that its commit can wait for the claimant
     uint32_t progress; // See optimistic_read
     uint32_t reading;  // Unanswered reads
     uint32_t next_read; // Position in `keys`

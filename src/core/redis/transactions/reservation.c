@@ -28,6 +28,7 @@ struct reservation {
     uint32_t home;       // The first partition that was locked, plus 1
     uint32_t releasing;  // Unanswered requests that unlock a partition
     bool extends;        // Not the first call of reservation_acquire
+    bool yields;         // It respects claims
     bool in_doubt;       // An intent may be left for the resolver
     uint8_t states[];    // An s_state_t for each partition
 };
@@ -64,6 +65,7 @@ s_send (reservation_t *self, uint32_t partition, const buf_t *intent, const inte
         redis_reply_fn *then)
 {
     static const intent_under_t unconditional = { .version = 0 };
+    static const options_t report_claims = { .given = OPT_ticket, .ticket = 0 };
     char text[INTENT_KEY_MAX];
     bytes_t key = s_intent_key (self, partition, text);
     value_t stored = intent ? value_bytes (buf_bytes (intent)) : value_nil ();
@@ -72,7 +74,8 @@ s_send (reservation_t *self, uint32_t partition, const buf_t *intent, const inte
     intent_exec (&value, &unconditional, NULL, &first, reads);
     commit_ask_t ask = { .op = OP_EXEC,
                          .key = key,
-                         .value = { .kind = VALUE_TREE, .bytes = buf_bytes (&value) } };
+                         .value = { .kind = VALUE_TREE, .bytes = buf_bytes (&value) },
+                         .options = intent && self->yields ? &report_claims : NULL };
     bool sent = !value.failed
                 && commits_ask (gateway_parts (self->gateway)->commits, &self->inner, &ask, then,
                                 gateway_now (self->gateway));
@@ -195,8 +198,9 @@ s_lock_next (reservation_t *self)
 }
 
 void
-reservation_acquire (reservation_t *self, redis_reply_fn *then)
+reservation_acquire (reservation_t *self, bool yields, redis_reply_fn *then)
 {
+    self->yields = yields;
     self->then = then;
     self->request->pending++;
     self->end = self->count = 0;

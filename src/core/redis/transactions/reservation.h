@@ -25,9 +25,9 @@ void
 
 //  Locks the `reserved` keys, reads the unknown, and then calls `then`, possibly before it returns. The first
 //  call waits for other transactions, in partition order. Later calls would risk a deadlock, so they fail
-//  with LOCKED instead.
+//  with LOCKED instead. With `yields`, it also fails with LOCKED if a key is claimed (storage/gate/claims.h).
 void
-    reservation_acquire (reservation_t *self, redis_reply_fn *then);
+    reservation_acquire (reservation_t *self, bool yields, redis_reply_fn *then);
 
 //  Adds the records that let `changes` take over the locks.
 void

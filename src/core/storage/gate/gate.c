@@ -33,8 +33,9 @@ static bool
 s_is_claimed (op_context_t *call, const gate_access_t *access)
 {
     unsigned op = call->request->op;
-    return call->storage->has_claims && !(access->exempt & KEY_CLAIMED) && op_info (op)->writes
-           && !op_has_trait (op, TRAIT_PASSES_CLAIMS) && claims_delay (call, access->claim_ticket);
+    return call->storage->has_claims && !(access->exempt & KEY_CLAIMED)
+           && (op_info (op)->writes || access->reserves) && !op_has_trait (op, TRAIT_PASSES_CLAIMS)
+           && claims_delay (call, access->claim_ticket);
 }
 
 //  A record with a ticket is the pop of a blocked client, which is entitled to its element.

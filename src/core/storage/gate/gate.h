@@ -28,6 +28,7 @@ typedef struct {
     uint64_t own_intents[2]; // Its own locks, by lock_index_holder
     uint64_t claim_ticket;   // Its own claims
     bool is_transaction;     // It sees a locked entry as it was when it was locked, even after its expiry
+    bool reserves;           // It locks the key in order to write it later, so claims delay it
     bool holds_locks;        // It has locked keys in other partitions
     bool is_blocking_pop;    // It belongs to a blocking command, and names its place in line with `ticket`
     //  For an operation that was never encoded, this replaces the command in the request's value.

@@ -673,8 +673,10 @@ s_pass_gate (s_exec_t *self)
     for (uint32_t at = 0; at < executed + self->later_conditions; at++) {
         const request_t *request = &self->items[at].request;
         request_t destination;
-        if (at == executed) // The intent only locks these keys
+        if (at == executed) { // The intent only locks these keys
             access.exempt |= KEY_EXPIRED;
+            access.reserves = !self->later && !self->conditions; // Any other intent checks or writes them
+        }
         gate_verdict_t verdict = s_admit_key (call, request, &access);
         if (verdict.action == GATE_PASS && s_destination (request, &destination))
             verdict = s_admit_key (call, &destination, &access);
