@@ -67,6 +67,22 @@ def answers(address, seconds=20):
     wait("an answer at %s:%d" % address, asked, seconds)
 
 
+def await_events(address, key):
+    """Waits until the key's primary publishes keyspace events. CONFIG SET replies before other members have the setting."""
+    probe = "{%s}probe" % key
+    with Wire(address) as client, Wire(address) as listener:
+        listener.ask("SUBSCRIBE", "__keyspace@0__:" + probe)
+        listener.patience(0.1)
+
+        def is_heard():
+            client.value("SET", probe, 1)
+            with contextlib.suppress(TimeoutError):
+                return listener.reply()
+            return None
+        wait("keyspace events", is_heard, 20)
+        client.value("DEL", probe)
+
+
 class Grid(Cluster):
     """Nodes with a gateway each. addresses: where Redis clients connect, by the node's name. shared: at the port of
     node.client, as without settings; else at a gateway.endpoint."""
