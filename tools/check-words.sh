@@ -34,7 +34,7 @@ refuse "a DRAFT interface, absent from Debian's libraries" "$list" \
     'ZMQ_(ROUTER_NOTIFY|HELLO_MSG|DISCONNECT_MSG|RECONNECT_STOP)' 'zmq_(poller|timers)_' \
     'zsock_new_(server|client|radio|dish|gather|scatter|dgram)' 'z(args|proc|timerset|trie)_new|zhttp_'
 #  Importers have to read the errors of other products.
-product=$(find src -name '*.[ch]' ! -path 'src/cmd/transfer/*' ! -path 'src/core/storage/limits/*')
+product=$(find src -name '*.[ch]' ! -path 'src/cmd/transfer/*')
 compare='\<(strstr|strcasestr|memmem|strn?(case)?cmp|bytes_(is|equal|has_prefix|strip_prefix)) \('
 compare="$compare&?(bytes_str \()?"
 member='[a-z_]+(\.|->)'
