@@ -140,8 +140,9 @@ s_tick (process_t *process)
                                             .own_id = process->id } };
     const member_t *own = process->view ? view_member (process->view, process->id) : NULL;
     uint64_t now = process_local (process);
-    port_check_tick (&member->check, process->view,
-                     own && lease_valid (&process->lease, own->generation, now), &member->alarms, now);
+    bool is_current = own && lease_valid (&process->lease, own->generation, now)
+                      && cluster_active_coordinator (process->cluster);
+    port_check_tick (&member->check, process->view, is_current, &member->alarms, now);
 }
 
 static void

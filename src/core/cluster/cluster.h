@@ -268,6 +268,9 @@ void
     cluster_missing (const cluster_t *self, char *text, size_t room);
 node_id_t
     cluster_coordinator (const cluster_t *self); // The last known one; 0: none
+//  The coordinator that this member, or a voter that it hears, has heard from within a lease. Otherwise 0.
+node_id_t
+    cluster_active_coordinator (const cluster_t *self);
 bool
     cluster_is_coordinator (const cluster_t *self); // And its first state is committed
 

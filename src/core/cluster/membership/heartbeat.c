@@ -411,15 +411,6 @@ s_acknowledges (const cluster_t *self, node_id_t id, uint64_t generation)
            && HOLDS (generation, member->generation == generation);
 }
 
-//  The coordinator that this voter hears, 0: none.
-static node_id_t
-s_coordinator (const cluster_t *self)
-{
-    if (consensus_coordinates (self))
-        return self->id;
-    return self->now - self->coordinator_at < self->config.timing.lease ? self->coordinator : 0;
-}
-
 //  A message from a former member: the view tells it that it was removed.
 static void
 s_notify_removed (cluster_t *self, node_id_t from, uint64_t version)
@@ -484,7 +475,7 @@ heartbeat_on_hb (cluster_t *self, node_id_t from, const peer_message_t *message)
             peer->liveness.renewed_at = self->now;
         hb_ack_msg_t ack = { .sent_at = renews ? hb->sent_at : 0,
                              .cfg = self->reg.accepted->view->cfg,
-                             .coordinator = s_coordinator (self),
+                             .coordinator = cluster_active_coordinator (self),
                              .clock = self->now };
         clock_add_vote (self, &ack);
         cluster_send (self, from, &(peer_message_t) { PEER_HB_ACK, .hb_ack = ack });
