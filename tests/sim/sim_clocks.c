@@ -139,7 +139,8 @@ clocks_turn (process_t *process)
         machine->last_write = s_wall_time (sim);
         machine->step_at_stop = s_clocks.step;
         //  A step reaches the members with the next heartbeats, so their times are not checked then.
-        if (!s_clocks.excused && !s_clocks.has_stepped
+        //  A restarted process shows its view a turn after it has the time, and the view may excuse it.
+        if (!s_clocks.excused && !s_clocks.has_stepped && cluster_view (process->cluster)
             && (error > S_SLACK_MS || error < -S_SLACK_MS - s_clocks.delay))
             sim_fail (sim, "n%" PRIu32 " uses a time that is off by %" PRId64 " ms", process->slot, error);
     }
