@@ -1,5 +1,5 @@
 //  op_trait: what an operation may do. Each line of op.def lists its traits, and code that treats several
-//  operations alike calls op_has_trait. An operation without traits runs only as a request of its own.
+//  operations alike calls op_has_trait. An operation without traits runs only as a separate request.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef OP_TRAIT_H_INCLUDED
 #define OP_TRAIT_H_INCLUDED

@@ -1,5 +1,5 @@
 //  removal: removes what no request has asked to remove: expired, idle and evicted entries, and garbage.
-//  Each removal is a log entry of its own, so none may happen while a write set is open.
+//  Each removal is a separate log entry, so none may happen while a write set is open.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef REMOVAL_H_INCLUDED
 #define REMOVAL_H_INCLUDED

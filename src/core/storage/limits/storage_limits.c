@@ -316,7 +316,7 @@ s_borrow_from_others (storage_t *self, eviction_t *scope, const s_write_t *write
     return ROOM_READY;
 }
 
-//  A write that has made its own room goes on evicting only where the plan would do the same.
+//  A write that has made its own room continues to evict only where the plan would do the same.
 static bool
 s_should_help (const eviction_t *scope, room_t needed, room_t freed)
 {
