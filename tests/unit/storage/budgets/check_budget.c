@@ -380,20 +380,51 @@ TEST (one_collection_cannot_outgrow_the_limit)
     ck_assert_int_eq (rig_command (&s_rig, "LLEN k").value.integer, pushed);
 }
 
+static unsigned
+s_push_job (unsigned queue)
+{
+    char key[16];
+    snprintf (key, sizeof key, "queue%u", queue);
+    rig_request_t push = rig_words (OP_UPDATE, key, NULL, "queue");
+    push.value = (value_t) { .kind = VALUE_TREE, .bytes = bytes_str ("\x92\xa5RPUSH\xa3job") };
+    unsigned status = rig_ask (&s_rig, &push).status;
+    rig_pass (&s_rig, 20);
+    return status;
+}
+
 TEST (queues_cannot_outgrow_the_limit_of_a_map_that_evicts)
 {
     s_open (0, 0, MAP_POLICY_NONE);
     s_limit_map (100, MAP_POLICY_LRU);
     for (unsigned number = 0; number < 1000; number++) {
-        char key[16];
-        snprintf (key, sizeof key, "queue%u", number);
-        rig_request_t push = rig_words (OP_UPDATE, key, NULL, "queue");
-        push.value = (value_t) { .kind = VALUE_TREE, .bytes = bytes_str ("\x92\xa5RPUSH\xa3job") };
-        unsigned status = rig_ask (&s_rig, &push).status;
+        unsigned status = s_push_job (number);
         ck_assert (status == ZGRID_OK || (number >= 100 && status == ZGRID_NOMEM));
-        rig_pass (&s_rig, 20);
     }
     ck_assert_uint_le (s_entries (), 100 + 2 * ACTORS);
+}
+
+//  Queues count as evictable entries, so each actor hopes that the others can evict for its writes.
+TEST (a_cache_that_holds_only_queues_rejects_writes_a_sixteenth_over_its_entry_limit)
+{
+    enum { LIMIT = 800 };
+    s_open (LIMIT, 0, MAP_POLICY_LRU);
+    unsigned queues = 0;
+    for (unsigned number = 0; number < 2 * LIMIT; number++) {
+        unsigned status = s_push_job (number);
+        ck_assert (status == ZGRID_OK || (number >= LIMIT && status == ZGRID_NOMEM));
+        queues += status == ZGRID_OK;
+    }
+    ck_assert_uint_le (queues, LIMIT + LIMIT / 16 + ACTORS);
+    ck_assert_uint_eq (s_entries (), queues);
+    ck_assert_uint_eq (s_do (OP_PUT, 0, 10), ZGRID_NOMEM);
+
+    for (unsigned number = 0; number < LIMIT / 4; number++) {
+        char key[16];
+        snprintf (key, sizeof key, "queue%u", number);
+        ck_assert_uint_eq (rig_do (&s_rig, OP_DEL, key, NULL, "").status, ZGRID_OK);
+    }
+    rig_pass (&s_rig, 1000);
+    ck_assert_uint_eq (s_do (OP_PUT, 0, 10), ZGRID_OK);
 }
 
 TEST (the_grace_of_a_large_commit_ends_although_small_ones_continue)
