@@ -81,7 +81,8 @@ s_replace_suspect (draft_t *draft, uint32_t partition, node_id_t successor)
     standby_appoint (draft, partition, former);
 }
 
-//  A copy may still come back from a member's disk (durability 20).
+//  A copy may still come back from a member's disk (durability 20). The wait begins once the suspicion is
+//  committed, so it has not even begun if this draft is the first to suspect the member.
 static bool
 s_may_return (const draft_t *draft, const part_t *part)
 {
@@ -89,8 +90,8 @@ s_may_return (const draft_t *draft, const part_t *part)
     for (unsigned index = 0; index < part->reps_count; index++) {
         const member_t *member = view_member (draft->view, part->reps[index]);
         const peer_t *peer = peer_find (self, part->reps[index]);
-        if (member && peer && member_starts (member)
-            && self->now - peer->coord.suspect_at <= self->config.timing.forget)
+        if (member && peer && member_starts (member) && member->status == MEMBER_SUSPECT
+            && (!peer->coord.suspect_at || self->now - peer->coord.suspect_at <= self->config.timing.forget))
             return true;
     }
     return false;
