@@ -79,7 +79,8 @@ s_observe_process (const process_t *process)
 {
     const sim_t *sim = process->sim;
     const network_t *network = sim->network;
-    s_note (process, S_DOWN, process->alive ? process->started + 1 : sim->now);
+    //  A member answers no health check until it has its first view, which comes after the others list it.
+    s_note (process, S_DOWN, process->alive && process->view ? process->started + 1 : sim->now);
     s_state.last = MAX (s_state.last, process->alive ? process->started : process->ended);
     if (s_has_bad_weather (sim) || network_troubled (sim, process->slot)
         || (network->impaired && network->sick == process->slot))

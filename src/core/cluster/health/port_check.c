@@ -131,7 +131,9 @@ s_add_target (const s_tick_t *tick, const member_t *member)
     port_target_t *target = s_find_target (self, member->id) ? NULL : s_find_target (self, 0);
     if (!target)
         return false;
-    *target = (port_target_t) { .node = member->id, .sample = self->rounds };
+    *target = (port_target_t) { .node = member->id,
+                                .starts = member_starts (member),
+                                .sample = self->rounds };
     s_dial (tick, target, member);
     return true;
 }
@@ -254,12 +256,25 @@ s_judge_setting (const port_check_io_t *io, port_target_t *target, const member_
         io->announce (io->arg, member, s_settings[setting].name, list, true);
 }
 
+//  A member that keeps restarting may be down at every attempt, so only failures within one start add up.
+static void
+s_note_restart (port_target_t *target, const member_t *member)
+{
+    if (target->starts == member_starts (member))
+        return;
+    target->starts = member_starts (member);
+    for (checked_port_t *port = target->ports; port < target->ports + PORT_CHECK_PORTS; port++)
+        if (port->failures < PORT_CHECK_ATTEMPTS)
+            port->failures = 0;
+}
+
 //  A failure counts against a port only if there is proof that its member is running. The control port opens
 //  after a member has loaded its data, so it is the proof for the other ports. It also shows that the path to
 //  the member is not simply congested.
 static void
 s_judge (const s_tick_t *tick, port_target_t *target, const member_t *member)
 {
+    s_note_restart (target, member);
     bool is_in_service = s_is_in_service (tick, member);
     bool has_control = s_has_accepted (&target->ports[S_CONTROL]);
     bool is_running = s_is_heard (tick, member)

@@ -48,6 +48,7 @@ typedef struct {
 
 typedef struct {
     node_id_t node;  // 0 if the entry is free
+    uint64_t starts; // The member's start at the last verdict
     uint32_t sample; // Selects the ports of the ranges
     uint32_t inconclusive; // Attempts in a row that said nothing
     bool is_dialing;

@@ -150,6 +150,19 @@ TEST_LOOP (a_member_that_may_not_be_running_is_not_blamed, 0, 6)
     ck_assert_uint_eq (s_world.warnings, 0);
 }
 
+TEST (a_member_that_keeps_restarting_is_not_blamed)
+{
+    s_open (3, 2);
+    s_block (2, CONTROL, CONTROL);
+    s_world.hears = true;
+    for (unsigned start = 0; start < 20; start++) {
+        s_world.members[1].generation += UINT64_C (1) << 32;
+        ck_assert_str_eq (s_run (5000), "");
+    }
+    ck_assert_uint_eq (s_world.warnings, 0);
+    ck_assert_str_eq (s_run (S_PROMISE_MS), "port 3330 (node.peer) of member n2");
+}
+
 TEST (a_lack_of_descriptors_is_no_blocked_port)
 {
     s_open (3, 2);
