@@ -23,7 +23,7 @@ typedef struct {
     _Atomic uint64_t until; // Until then, such a transfer explains that another connection stands still
 } link_congestion_t;
 
-//  The function gets the `arg` of the storage's port, and is called only for links that are being probed.
+//  The function gets the `arg` of the storage's port, and is called only for links that have a problem.
 //  `congestion` must outlive the storage. Either may be NULL.
 struct storage;
 void

@@ -17,13 +17,14 @@ typedef struct {
     bool up;                // The view does not list its member as SUSPECT
     bool keeps;             // The view says that its member has a data directory
     bool has_gap;           // Its last acknowledgement reported lost data, which has not been resent yet
+    uint64_t gap_mark;      // How far the connection must drain before that gap causes a resend
     uint64_t ack;           // The last entry that it has acknowledged
     uint64_t sent;          // The last entry sent
     uint64_t part, part_sent; // For large entries: bytes acknowledged of ack + 1, and sent of sent + 1
     uint64_t part_held;       // The bytes of ack + 1 that it reported last; less than `part` if it lost some
     uint64_t commit_sent, commit_has; // The commit index sent to it, and the one that it has applied
     uint64_t progress_at;             // When `ack` last grew, or nothing was outstanding
-    uint64_t last_heard_at, sent_at, resent_at;
+    uint64_t last_heard_at, declined_at, sent_at, resent_at;
     stall_timer_t stall; // How long it has answered without making progress (commit_waits.c)
     log_end_msg_t end;   // Where its log ends, from FOLLOWER_COMPARED on
 } copy_t;

@@ -129,6 +129,18 @@ link_monitor_doubt (storage_t *self, node_id_t node, uint32_t actor)
     return outbox && s_is_busy (self, &outbox->link);
 }
 
+bool
+link_monitor_has_drained (storage_t *self, node_id_t node, uint32_t actor, uint64_t *mark)
+{
+    const outbox_t *outbox = link_monitor_outbox (self, node, actor);
+    if (!outbox || outbox->link.relays)
+        return true;
+    link_traffic_t traffic = s_measure (self, outbox);
+    if (!*mark || *mark > traffic.queued) // A new connection counts from zero
+        *mark = traffic.queued;
+    return traffic.delivered >= *mark;
+}
+
 //  Returns how many of the bytes that hold up the first probe or its answer have moved since the last call.
 //  Bytes behind the probe prove nothing, because the kernel accepts them even for a thread that hangs. Nor
 //  does incoming data before the probe is delivered, because a link may fail in one direction.

@@ -153,8 +153,9 @@ replica_new_epoch_ack (storage_t *self, partition_t *part, copy_t *copy, uint64_
 }
 
 void
-replica_on_decline (copy_t *copy, const decline_msg_t *decline)
+replica_on_decline (copy_t *copy, const decline_msg_t *decline, uint64_t now)
 {
+    copy->declined_at = now;
     copy_handle (copy, decline->status == ZGRID_MISMATCH ? FOLLOWER_FOUND_MISMATCH : FOLLOWER_DECLINED);
 }
 
@@ -233,6 +234,16 @@ s_idle_due (storage_t *self, const partition_t *part, const copy_t *copy, uint64
     return passed >= REPLICA_IDLE * 3 / 4 && now - self->replication->idle_at <= REPLICA_IDLE / 4;
 }
 
+//  Every message that is still queued behind a lost one reports the same gap. A resend for each report would
+//  keep a slow link full of duplicates, so the queue has to drain first. It may also hold an earlier resend.
+static bool
+s_is_gap_confirmed (storage_t *self, copy_t *copy)
+{
+    if (!copy->has_gap)
+        copy->gap_mark = 0;
+    return copy->has_gap && link_monitor_has_drained (self, copy->id, copy->actor, &copy->gap_mark);
+}
+
 //  Resends lost entries, and returns true if something is in progress. A late acknowledgement does not prove
 //  a loss, and duplicates would slow a congested link down further (replication 5, rule 11).
 static bool
@@ -250,12 +261,13 @@ s_tick_copy (storage_t *self, partition_t *part, copy_t *copy, uint64_t now)
     uint64_t timeout = resend + s_patience (part);
     bool is_late = behind && now - copy->sent_at >= timeout;
     bool is_lost = self->cluster.view->level >= FEATURE_GAP_REPORTS
-                       ? behind && copy->has_gap && now - copy->resent_at >= timeout
+                       ? behind && now - copy->resent_at >= timeout && s_is_gap_confirmed (self, copy)
                        : is_late;
     if (is_lost) {
         copy->sent = copy->ack;
         copy->part_sent = 0;
         copy->has_gap = false;
+        copy->gap_mark = 0;
         copy->resent_at = now;
     }
     if (is_lost || is_late
@@ -305,7 +317,9 @@ replica_check_backup (storage_t *self, partition_t *part, const copy_t *copy, ui
     if (!must_go || !replica_lease (self, now))
         return;
     //  If its own answers show that it cannot follow, the coordinator needs no second member's report.
-    bool is_proven = (follower_state_has_declined (copy->state) || is_stalled)
+    //  One that has stopped saying so may have recovered, while this member's own links have failed.
+    bool is_outdated = copy->state == FOLLOWER_STRUGGLING && now - copy->declined_at > silence / 2;
+    bool is_proven = ((follower_state_has_declined (copy->state) && !is_outdated) || is_stalled)
                      && self->cluster.view->level >= VIEW_LEVEL_QUARANTINE;
     replica_request (self, part, is_proven ? PEER_DROP_REPLICA : PEER_RECONF, copy->id, now);
 }

@@ -121,6 +121,10 @@ link_monitor_outbox (storage_t *self, node_id_t node, uint32_t actor);
 //  the link is merely busy: a recent probe had to wait behind data that was moving.
 bool
 link_monitor_doubt (storage_t *self, node_id_t node, uint32_t actor);
+//  True once that storage actor's machine has received all that was queued for it at the first call, or if
+//  messages take a detour. The caller keeps `mark` between calls, and zeroes it to start again.
+bool
+link_monitor_has_drained (storage_t *self, node_id_t node, uint32_t actor, uint64_t *mark);
 //  Sends the body of the outbox with that index, directly or through a third member, and empties it.
 void
 link_monitor_send (storage_t *self, uint32_t index);
@@ -162,7 +166,7 @@ replica_new_epoch_ack (storage_t *self, partition_t *part, copy_t *copy, uint64_
 void
 replica_ack (storage_t *self, partition_t *part, copy_t *copy, const repl_ack_msg_t *ack, uint64_t now);
 void
-replica_on_decline (copy_t *copy, const decline_msg_t *decline);
+replica_on_decline (copy_t *copy, const decline_msg_t *decline, uint64_t now);
 
 //  backup.c --------------------------------------------------
 //  These handle NEW_EPOCH, REPL and REPL_PART from the primary of the present epoch.

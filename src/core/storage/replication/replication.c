@@ -118,7 +118,7 @@ s_from_copy (storage_t *self, partition_t *part, node_id_t from, const peer_mess
     else if (message->type == PEER_NEW_EPOCH_ACK)
         replica_new_epoch_ack (self, part, copy, message->new_epoch_ack.last, now);
     else if (message->type == PEER_DECLINE)
-        replica_on_decline (copy, &message->decline);
+        replica_on_decline (copy, &message->decline, now);
     else if (message->type == PEER_EVICT)
         s_on_evict (self, part, copy, &message->evict);
     else if (message->type == PEER_SNAP_BEGIN_ACK)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "cluster/health/link_traffic.h"
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
@@ -88,6 +89,29 @@ TEST_LOOP (a_lost_last_message_is_resent, 0, 3)
     ck_assert_uint_gt (s_copies.message_count, 0);
     free (s_copies.messages[--s_copies.message_count].bytes);
     copies_run (&s_copies, 300);
+    s_check_committed (1);
+}
+
+static link_traffic_t s_traffic;
+
+static link_traffic_t
+s_measure (void *arg, node_id_t node, uint32_t actor)
+{
+    (void) arg, (void) node, (void) actor;
+    return s_traffic;
+}
+
+//  The queue drains although more has been added to it, or a new connection replaces it.
+TEST_LOOP (a_gap_causes_a_resend_once_the_queue_has_drained, 0, 2)
+{
+    s_traffic = (link_traffic_t) { .queued = 2000000 };
+    storage_measure_links (s_copies.storage[0], s_measure, NULL);
+    s_put (1, s_sizes[0]);
+    copies_lose (&s_copies);
+    copies_run (&s_copies, 300);
+    ck_assert_ptr_null (copies_reply (&s_copies, 1));
+    s_traffic = _i ? (link_traffic_t) { 0 } : (link_traffic_t) { .queued = 3000000, .delivered = 2000000 };
+    copies_run (&s_copies, 100);
     s_check_committed (1);
 }
 
