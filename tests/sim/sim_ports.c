@@ -125,8 +125,7 @@ s_announce (void *arg, const member_t *target, const char *setting, const char *
     const process_t *process = process_of (sim, target->id);
     uint64_t blocked_at = member->blocked_at[process->slot];
     //  A member that keeps crashing before a view lists its start is heard, yet its port is often closed.
-    bool is_crashing = target->status == MEMBER_SUSPECT
-                       && member_starts (&process->self) > member_starts (target) + 1;
+    bool is_crashing = member_starts (&process->self) > member_starts (target) + 1;
     TRACE (sim, "n%" PRIu32 " finds port %s (%s) of %s %s", member->process->slot, ports, setting,
            target->name, blocked ? "blocked" : "reachable again");
     if (blocked && !is_crashing && (!blocked_at || blocked_at + PORT_CHECK_ATTEMPTS * S_TIMEOUT < sim->now))

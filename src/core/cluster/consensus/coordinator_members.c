@@ -256,6 +256,16 @@ s_remove_drained (draft_t *draft)
     }
 }
 
+//  Dismissing a standby raises its partition's epoch, which would make a learner begin its copy again.
+static bool
+s_is_standby_during_copy (const view_t *view, node_id_t id)
+{
+    for (uint32_t partition = 0; partition < view->partitions; partition++)
+        if (view->parts[partition].standby == id && view->parts[partition].learner)
+            return true;
+    return false;
+}
+
 //  SUSPECT for long or known to have ended, and nothing depends on it (replication 2). Until then nothing is
 //  moved for balance, as it may come back.
 static bool
@@ -272,7 +282,7 @@ s_forgettable (const draft_t *draft, const member_t *member)
         && (peer->coord.suspect_at == 0 || self->now - peer->coord.suspect_at <= self->config.timing.forget))
         return false;
     return !s_used (draft->view, member->id) && !s_used (draft->base, member->id)
-           && !late_members_include (self, member);
+           && !s_is_standby_during_copy (draft->view, member->id) && !late_members_include (self, member);
 }
 
 void
