@@ -157,14 +157,6 @@ cluster_coordinator (const cluster_t *self)
     return consensus_coordinates (self) ? self->id : self->coordinator;
 }
 
-node_id_t
-cluster_active_coordinator (const cluster_t *self)
-{
-    if (consensus_coordinates (self))
-        return self->id;
-    return self->now - self->coordinator_at < self->config.timing.lease ? self->coordinator : 0;
-}
-
 bool
 cluster_is_coordinator (const cluster_t *self)
 {

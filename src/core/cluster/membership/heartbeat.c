@@ -411,6 +411,14 @@ s_acknowledges (const cluster_t *self, node_id_t id, uint64_t generation)
            && HOLDS (generation, member->generation == generation);
 }
 
+node_id_t
+cluster_active_coordinator (const cluster_t *self)
+{
+    if (consensus_coordinates (self))
+        return self->id;
+    return self->now - self->coordinator_at < self->config.timing.lease ? self->coordinator : 0;
+}
+
 //  A message from a former member: the view tells it that it was removed.
 static void
 s_notify_removed (cluster_t *self, node_id_t from, uint64_t version)
