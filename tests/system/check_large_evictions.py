@@ -15,6 +15,8 @@ from cluster import PATIENCE, Cluster, Node, check, main, say, wait, zgp
 from secured import SecuredSite
 
 LIMIT = 8 << 20
+#  Each storage actor evicts its own entries, so its share must hold several large values, or it evicts one at once.
+CLUSTER_LIMIT = 24 << 20
 LARGE = b"x" * (1 << 20)  # Takes the place of about 8,000 small entries
 SETTINGS = {"memory.limit": LIMIT, "memory.policy": "lru", "gateway.deadline": "60s"}
 OK, QUEUED = b"+OK", b"+QUEUED"
@@ -81,7 +83,7 @@ def write_by_redis(client: Client) -> None:
     client.expect(commands, wanted)
 
 
-def exercise(cluster: Cluster, login: list[Command]) -> None:
+def exercise(cluster: Cluster, limit: int, login: list[Command]) -> None:
     def held(node: Node) -> int:
         stats = node.ask(10, "STATS").value
         return int(stats["used_bytes"] + stats["index_bytes"])
@@ -93,7 +95,7 @@ def exercise(cluster: Cluster, login: list[Command]) -> None:
         with small_writer(other), zgp.Peer(cluster.context, node.endpoint, 60 * PATIENCE) as peer:
             write_by_redis(client)
             wait("the native write succeeds", lambda: peer.ask("PUT", "default", b"native", LARGE).status == zgp.OK, 60)
-            wait("the limit holds again", lambda: max(map(held, cluster.living)) < LIMIT * 1.02, 60)
+            wait("the limit holds again", lambda: max(map(held, cluster.living)) < limit * 1.02, 60)
     check(not any(node.ask(10, "STATS").value["nomem"] for node in cluster.living), "a write was rejected")
 
 
@@ -102,14 +104,13 @@ def scenario() -> None:
         with Cluster(sets={**SETTINGS, "node.routers": routers, "storage.actors": 2}) as cluster:
             cluster.add("n1")
             cluster.nodes["n1"].start().ready()
-            exercise(cluster, [])
+            exercise(cluster, LIMIT, [])
         say("standalone, node.routers=%d" % routers)
-    #  With more actors, a large value would exceed its actor's share of the limit, and could be evicted at once.
-    with SecuredSite(sets={**SETTINGS, "storage.log_bytes": "64MiB", "storage.actors": 4}) as site:
+    with SecuredSite(sets={**SETTINGS, "memory.limit": CLUSTER_LIMIT, "storage.log_bytes": "64MiB", "storage.actors": 4}) as site:
         site.serve()
         with open(site.app_key, encoding="ascii") as file:
             secret = dict(line.split() for line in file)["secret"]
-        exercise(site, [(b"AUTH", b"app", secret.encode())])
+        exercise(site, CLUSTER_LIMIT, [(b"AUTH", b"app", secret.encode())])
 
 
 if __name__ == "__main__":

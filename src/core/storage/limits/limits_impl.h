@@ -24,6 +24,7 @@ struct partition_memory {
     //  Targets (memory_targets.h)
     bool is_shrinking, has_request;
     room_t shrink_to; // Primary: the number and memory of its entries at which it stops evicting
+    uint64_t least_entries; // It also stops at this number
     room_t keep;      // Backup: what its primary will be asked to keep
 };
 

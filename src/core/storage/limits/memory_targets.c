@@ -14,6 +14,7 @@
 #define S_EVICT_BATCH 16 // Evictions from the same maps of a partition before others are chosen
 #define S_SEND_MS 50     // Between two rounds of requests to other members
 #define S_SHORT_MS 1000  // Ticks stay frequent for this long after an excess
+#define S_TARGET_STEP (PLAN_STEP / 2) // A plan may take entries for twice their size
 #define S_UNCHECKED 8 // An excess above this fraction of the limit waits for the check of the member's size
 
 //  If an excess does not fall for this long, the primaries make up for it. The longer time applies while the
@@ -90,6 +91,7 @@ typedef struct {
     eviction_t *scope;
     uint32_t local;
     room_t target;
+    uint64_t least_entries;
     eviction_stores_t stores; // Those of the single primary that are being sampled
 } s_job_t;
 
@@ -116,6 +118,8 @@ static bool
 s_shrink (storage_t *self, s_job_t *job, unsigned *steps, uint64_t now)
 {
     for (unsigned count = 0; !room_is_within (s_size (self, job), job->target); count++, --*steps) {
+        if (job->least_entries && s_size (self, job).entries <= job->least_entries)
+            break;
         if (*steps == 0)
             return true;
         if (job->scope ? !memory_evict_one (self, job->scope, NULL, now)
@@ -154,6 +158,10 @@ memory_targets_set (storage_t *self, const partition_t *part, room_t keep)
     struct partition_memory *memory = part->memory;
     memory->shrink_to = s_lower (memory->is_shrinking ? memory->shrink_to : s_everything,
                                  s_targets (s_size (self, &job), room_minus (evictable, keep)));
+    //  A large value may have arrived since the size was measured, and would cost all other entries and then
+    //  be evicted itself. So one target takes no more entries than a plan can have meant.
+    uint64_t most = keep.bytes && keep.entries ? MAX (evictable.entries / S_TARGET_STEP, 1) : UINT64_MAX;
+    memory->least_entries = s_size (self, &job).entries - sooner (s_size (self, &job).entries, most);
     memory->is_shrinking = self->limits->is_shrinking = true;
 }
 
@@ -164,9 +172,10 @@ s_shrink_partitions (storage_t *self, uint64_t now)
     self->limits->is_shrinking = false;
     for (uint32_t local = 0; local < self->local_partitions; local++) {
         struct partition_memory *memory = self->partitions[local].memory;
-        memory->is_shrinking = memory->is_shrinking && memory->is_counted
-                               && s_shrink (self, &(s_job_t) { .local = local, .target = memory->shrink_to },
-                                            &steps, now);
+        if (!memory->is_shrinking)
+            continue;
+        s_job_t job = { .local = local, .target = memory->shrink_to, .least_entries = memory->least_entries };
+        memory->is_shrinking = memory->is_counted && s_shrink (self, &job, &steps, now);
         self->limits->is_shrinking |= memory->is_shrinking;
     }
 }

@@ -21,6 +21,7 @@ bool
 memory_targets_send (storage_t *self, room_request_fn *send, uint64_t now);
 
 //  Makes a primary shrink until it has at most `keep` of evictable data. UINT64_MAX keeps everything.
+//  Unless that is nothing, one call costs it at most a quarter of its entries.
 void
 memory_targets_set (storage_t *self, const partition_t *part, room_t keep);
 

@@ -9,6 +9,7 @@
 #include "lib/rig.h"
 #include "lib/test.h"
 #include "storage/limits/footprint.h"
+#include "storage/limits/memory_targets.h"
 #include "monitoring/statistics/stats.h"
 
 #define S_LIMIT 400000
@@ -127,6 +128,23 @@ TEST_LOOP (a_full_backup_has_its_primary_evict, MAP_POLICY_LRU, MAP_POLICY_S3FIF
     uint64_t evicted = storage_stats (s_copies.storage[0])->evicted;
     s_run (2000);
     ck_assert_uint_eq (storage_stats (s_copies.storage[0])->evicted, evicted);
+}
+
+TEST (a_request_that_crosses_a_large_write_does_not_empty_the_partition)
+{
+    static char value[200 * S_VALUE];
+    memset (value, 'v', sizeof value - 1);
+    s_open (2, VIEW_LEVEL, MAP_POLICY_LRU);
+    s_fill ("cache", 100);
+    s_run (100);
+    copies_ask (
+        &s_copies, 0,
+        &(copies_ask_t) { .op = OP_PUT, .id = ++s_id, .map = "cache", .key = "large", .value = value });
+    storage_t *primary = s_copies.storage[0];
+    memory_targets_set (primary, primary->partitions, (room_t) { UINT64_MAX, 90 * S_VALUE });
+    s_run (1000);
+    ck_assert_uint_eq (storage_stats (primary)->evicted, 25);
+    ck_assert_uint_gt (s_size (0).bytes, sizeof value);
 }
 
 TEST (a_primary_evicts_nothing_for_a_suspect_backup)
