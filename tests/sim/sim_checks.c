@@ -173,7 +173,7 @@ s_judge_probes (sim_t *sim)
     if (!failed || (!s_state.victim && !is_undisturbed && (is_retracted || is_crowded_out))) {
         sim->totals.probes += !failed;
         s_state.probing_since = 0;
-        if (s_state.victim)
+        if (s_state.victim && !process_at (sim, s_state.victim->slot)) // A mishap may have restarted it
             process_start (sim, s_state.victim->slot);
         s_state.victim = NULL;
     } else if (sim->now > s_state.probing_since + limit)
