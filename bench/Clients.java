@@ -1,5 +1,5 @@
 //  Clients: what a request costs a program in Java: the client of clients/java against Lettuce and Jedis, alternating.
-//  bench/clients starts it with the servers. Prints lines of the table; exits with 1 if one misses its target.
+//  harness/client_libraries.py starts it, and describes its environment and output.
 //  Usage: Clients ZGRID REDIS_PORT
 //  SPDX-License-Identifier: MPL-2.0
 
@@ -9,15 +9,14 @@ import io.lettuce.core.codec.ByteArrayCodec;
 import io.lettuce.core.codec.RedisCodec;
 import io.lettuce.core.codec.StringCodec;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
 import java.util.function.Function;
-import java.util.stream.IntStream;
 import redis.clients.jedis.Jedis;
 import zgrid.AsyncMap;
 import zgrid.Grid;
@@ -28,7 +27,6 @@ public final class Clients {
     private static final int COUNT = Integer.parseInt(System.getenv().getOrDefault("COUNT", "5000"));
     private static final byte[] VALUE = "v".repeat(100).getBytes();
     private static final int CPU_TURNS = 10;
-    private static int missed;
 
     private interface Run {
         void run() throws Exception;
@@ -93,31 +91,23 @@ public final class Clients {
         });
     }
 
-    private static double median(List<double[]> took, Function<double[], Double> figure) {
-        return took.stream().map(figure).sorted().toList().get(took.size() / 2);
-    }
-
     private static void compare(String what, Run ours, Map<String, Run> peers) throws Exception {
-        compare(what, 1.0, run -> cost(COUNT, run), ours, peers);
+        compare(what, run -> cost(COUNT, run), ours, peers);
     }
 
-    /** Prints a line of the table for the peer that costs least. */
-    private static void compare(String what, double wanted, Meter meter, Run ours, Map<String, Run> peers)
-        throws Exception {
-        List<String> names = List.copyOf(peers.keySet());
-        List<double[]> took = new ArrayList<>();
+    /** Prints what each client costs in each round. */
+    private static void compare(String what, Meter meter, Run ours, Map<String, Run> peers) throws Exception {
+        Map<String, Run> clients = new TreeMap<>(peers);
+        clients.put("zgrid", ours);
+        Map<String, List<Double>> took = new TreeMap<>();
         for (int round = -3; round < ROUNDS; round++) { // The first ones are for the compiler
-            double[] costs = new double[1 + names.size()];
-            costs[0] = meter.cost(ours);
-            for (int at = 1; at < costs.length; at++) costs[at] = meter.cost(peers.get(names.get(at - 1)));
-            if (round >= 0) took.add(costs);
+            for (String name : clients.keySet()) {
+                double spent = meter.cost(clients.get(name));
+                if (round >= 0) took.computeIfAbsent(name, unused -> new ArrayList<>()).add(spent);
+            }
         }
-        int best = IntStream.rangeClosed(1, names.size()).boxed()
-            .min(Comparator.comparing(at -> median(took, costs -> costs[at]))).orElseThrow();
-        double ratio = median(took, costs -> costs[best] / costs[0]);
-        System.out.printf("%-20s %9.1f µs %9.1f µs %10.2f %8.2f  %s%n", what, median(took, costs -> costs[0]),
-            median(took, costs -> costs[best]), ratio, wanted, names.get(best - 1));
-        if (ratio < wanted) missed++;
+        List<String> fields = took.keySet().stream().map(name -> "\"" + name + "\": " + took.get(name)).toList();
+        System.out.printf("{\"what\": \"%s\", \"microseconds\": {%s}}%n", what, String.join(", ", fields));
     }
 
     public static void main(String[] arguments) throws Exception {
@@ -130,10 +120,9 @@ public final class Clients {
             GridMap<String, byte[]> entries = grid.map("bench");
             AsyncMap<String, byte[]> futures = entries.async();
             Consumer<String> jedisGet = key -> jedis.apply(key).get(key.getBytes());
-            compare("CPU per GET", 1 / 1.3, Clients::cpuCost, threads(1, entries::get),
-                Map.of("Jedis", threads(1, jedisGet)));
+            compare("CPU per GET", Clients::cpuCost, threads(1, entries::get), Map.of("Jedis", threads(1, jedisGet)));
             for (int tasks : new int[] {1, 50}) {
-                String name = tasks == 1 ? "one %s at a time" : tasks + " threads, %s";
+                String name = tasks == 1 ? "one %s at a time" : tasks + " tasks, %s";
                 compare(name.formatted("PUT"), threads(tasks, key -> entries.set(key, VALUE)),
                     Map.of("Lettuce", threads(tasks, key -> store.sync().set(key, VALUE)),
                         "Jedis", threads(tasks, key -> jedis.apply(key).set(key.getBytes(), VALUE))));
@@ -147,6 +136,6 @@ public final class Clients {
         }
         connections.values().forEach(Jedis::close);
         redis.shutdown();
-        System.exit(missed > 0 ? 1 : 0);
+        System.exit(0);
     }
 }

@@ -1,5 +1,5 @@
 //  clients.mjs: times a request in the package zgrid and in the Redis clients for Node.js, which take turns.
-//  bench/clients starts it with the servers. Prints lines of the table; exits with 1 if one misses its target.
+//  harness/client_libraries.py starts it, and describes its environment and output.
 //  Usage: clients.mjs ZGRID REDIS_PORT FOLDER_OF_PACKAGES
 //  SPDX-License-Identifier: MPL-2.0
 import { createRequire } from 'node:module';
@@ -34,23 +34,17 @@ async function cost(run, tasks) {
   return (performance.now() - begin) * 1000 / (each * tasks);
 }
 
-const median = (figures) => [...figures].sort((one, other) => one - other)[Math.floor(figures.length / 2)];
-let missed = 0;
 for (const tasks of [1, 50]) {
   for (const operation of ['PUT', 'GET']) {
-    const took = [];
+    const microseconds = Object.fromEntries(Object.keys(clients).map((name) => [name, []]));
     for (let round = 0; round <= ROUNDS; round++) {
-      took.push({});
-      for (const name in clients) took[round][name] = await cost(clients[name][operation], tasks);
+      for (const name in clients) {
+        const spent = await cost(clients[name][operation], tasks);
+        if (round > 0) microseconds[name].push(spent); // The first round is for the JIT compiler
+      }
     }
-    took.shift(); // Until the programs are compiled
-    const medianOf = (name) => median(took.map((times) => times[name]));
-    const [best] = Object.keys(clients).slice(1).sort((one, other) => medianOf(one) - medianOf(other));
-    const ratio = median(took.map((times) => times[best] / times.zgrid));
-    const [our, their] = ['zgrid', best].map((name) => medianOf(name).toFixed(1).padStart(9));
     const what = tasks === 1 ? `one ${operation} at a time` : `${tasks} tasks, ${operation}`;
-    console.log(`${what.padEnd(20)} ${our} µs ${their} µs ${ratio.toFixed(2).padStart(10)} ${'1.0'.padStart(8)}  ${best}`);
-    missed += ratio < 1;
+    console.log(JSON.stringify({ what, microseconds }));
   }
 }
 ioredis.disconnect();
@@ -58,4 +52,3 @@ pipelining.disconnect();
 nodeRedis.destroy();
 glide.close();
 await grid.close();
-process.exitCode = missed ? 1 : 0;

@@ -35,7 +35,7 @@
 #define S_COMMANDS_MAX 4
 #define S_PAIR_LINES 6 // OK, QUEUED twice, and an array of two OKs
 #define S_WAIT "*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$1\r\n0\r\n"
-#define S_WAITAOF "*4\r\n$7\r\nWAITAOF\r\n$1\r\n1\r\n$1\r\n1\r\n$1\r\n0\r\n"
+#define S_WAITAOF(replicas) "*4\r\n$7\r\nWAITAOF\r\n$1\r\n1\r\n$1\r\n" replicas "\r\n$1\r\n0\r\n"
 
 typedef enum { S_ZGRID, S_BATCH, S_REDIS, S_MEMCACHED, S_ECHO, S_PROTOCOLS } s_protocol_t;
 
@@ -450,7 +450,7 @@ s_poll (const s_load_t *self, int epoll, struct epoll_event *events, const s_con
     int step = self->put && self->wait ? 1 : S_TIMEOUT_SECONDS * 1000;
     for (int waited = 0; waited < S_TIMEOUT_SECONDS * 1000; waited += step) {
         if (waited)
-            s_send (spare, bytes_str ("WAIT 2 1\r\n"));
+            s_send (spare, bytes_str ("WAIT 3 1\r\n"));
         int count = epoll_wait (epoll, events, S_EVENTS, step);
         if (count != 0)
             return count;
@@ -551,7 +551,7 @@ s_usage (void)
            "  -c COMMAND redis: send this command instead; several take turns. These words are replaced:\n"
            "             %k a key, %v a value, %r a random number below KEYS, %t the time\n"
            "  -w         redis: send WAIT 1 0 with each DEPTH of SETs\n"
-           "  -W         redis: send WAITAOF 1 1 0 instead\n"
+           "  -W 1|2     redis: send WAITAOF for this many replicas instead\n"
            "  -u USER    redis: the user for AUTH\n"
            "  -a SECRET  redis: the password; zgrid and batch: the user's secret key, in hex\n"
            "  -s KEY     zgrid and batch: use CURVE with this public key of the server, in hex\n",
@@ -625,7 +625,7 @@ static void
 s_parse_options (s_load_t *self, int argc, char **argv)
 {
     const char *server = NULL;
-    for (int option; (option = getopt (argc, argv, "k:c:wWu:a:s:")) != -1;) {
+    for (int option; (option = getopt (argc, argv, "k:c:wW:u:a:s:")) != -1;) {
         if (option == 'k')
             s_read_numbers (self, optarg);
         else if (option == 'c')
@@ -633,8 +633,8 @@ s_parse_options (s_load_t *self, int argc, char **argv)
         else if (option == 'w') {
             self->wait = S_WAIT;
             self->wait_replies = 1;
-        } else if (option == 'W') {
-            self->wait = S_WAITAOF;
+        } else if (option == 'W' && (atoi (optarg) == 1 || atoi (optarg) == 2)) {
+            self->wait = atoi (optarg) == 1 ? S_WAITAOF ("1") : S_WAITAOF ("2");
             self->wait_replies = 3; // The lines of an array of two integers
         } else if (option == 'u')
             self->user = optarg;

@@ -54,7 +54,7 @@ bench_small_tables_LDADD = libzgrid-core.la $(SODIUM_LIBS) $(JANSSON_LIBS)
 bench_watch_CPPFLAGS = $(UNIT_CPPFLAGS) $(ZMQ_CFLAGS)
 bench_watch_SOURCES = bench/watch.c
 bench_watch_LDADD = libzgrid-core.la $(SODIUM_LIBS) $(ZMQ_LIBS)
-EXTRA_DIST += bench/README.md bench/run bench/clients bench/clients.mjs bench/Clients.java bench/go/go.mod bench/go/go.sum \
+EXTRA_DIST += bench/README.md bench/run bench/clients.py bench/clients.mjs bench/Clients.java bench/go/go.mod bench/go/go.sum \
     bench/go/main.go bench/stalls bench/large-commands bench/copying bench/failover bench/queue-kills bench/sentinel \
     bench/transactions bench/native-queue bench/moves bench/disks bench/pause bench/restart bench/rolling-restart bench/scripts bench/tls bench/verify bench/endurance \
     bench/harness/__init__.py bench/harness/bad_input.py bench/harness/bench.py bench/harness/c_client.py \
@@ -75,6 +75,7 @@ EXTRA_DIST += bench/harness/followers.py $(addprefix bench/registry/followers/,e
 EXTRA_DIST += bench/harness/follower_clients.py $(addprefix bench/followers/,Followers.java followers.mjs followers.py)
 EXTRA_DIST += bench/harness/limit.py bench/harness/store_clusters.py bench/harness/stores.py \
     $(addprefix bench/stores/,go.mod go.sum etcd.go goredis.go main.go measure.go nats.go olric.go rueidis.go valkey.go zgrid.go)
+EXTRA_DIST += $(addprefix bench/harness/,client_libraries.py sustained.py)
 
 bench-programs: $(EXTRA_PROGRAMS)
 bench: all

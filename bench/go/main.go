@@ -1,5 +1,5 @@
-// Times a request in the module zgrid, in go-redis and in rueidis, which take turns. bench/clients starts
-// it with the servers. Prints lines of the table; exits with 1 if one misses its target.
+// Times a request in the module zgrid, in go-redis and in rueidis, which take turns.
+// harness/client_libraries.py starts it, and describes its environment and output.
 // Usage: main ZGRID REDIS
 //
 // SPDX-License-Identifier: MPL-2.0
@@ -8,9 +8,8 @@ package main
 import (
 	"bytes"
 	"context"
-	"fmt"
+	"encoding/json"
 	"os"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -51,36 +50,20 @@ func cost(run func(key string) error, tasks, count int) float64 {
 	return float64(time.Since(begin).Nanoseconds()) / 1000 / float64(each*tasks)
 }
 
-func median(figures []float64) float64 {
-	return slices.Sorted(slices.Values(figures))[len(figures)/2]
-}
-
 var clients = []string{"zgrid", "go-redis", "rueidis"}
 
-// compare takes a request for each of the clients. It prints a line for the fastest Redis client, and returns the ratio.
-func compare(what string, tasks int, requests []func(key string) error) float64 {
-	took := make([][]float64, len(requests))
+// compare takes a request for each of the clients, and prints what it costs in each round.
+func compare(what string, tasks int, requests []func(key string) error) {
+	took := map[string][]float64{}
 	for round := range 1 + setting("ROUNDS", 5) {
 		for at, request := range requests {
 			spent := cost(request, tasks, setting("COUNT", 5000)*min(tasks, 4))
 			if round > 0 { // The first one opens the connections
-				took[at] = append(took[at], spent)
+				took[clients[at]] = append(took[clients[at]], spent)
 			}
 		}
 	}
-	best := 1
-	for at := 2; at < len(took); at++ {
-		if median(took[at]) < median(took[best]) {
-			best = at
-		}
-	}
-	var ratios []float64
-	for round, ours := range took[0] {
-		ratios = append(ratios, took[best][round]/ours)
-	}
-	ratio := median(ratios)
-	fmt.Printf("%-20s %9.1f µs %9.1f µs %10.2f %8.1f  %s\n", what, median(took[0]), median(took[best]), ratio, 1.0, clients[best])
-	return ratio
+	must(json.NewEncoder(os.Stdout).Encode(map[string]any{"what": what, "microseconds": took}))
 }
 
 func main() {
@@ -104,12 +87,11 @@ func main() {
 		func(key string) error { return store.Get(ctx, key).Err() },
 		func(key string) error { return pipelining.Do(ctx, pipelining.B().Get().Key(key).Build()).Error() },
 	}
-	lowest := min(compare("one PUT at a time", 1, puts), compare("one GET at a time", 1, gets),
-		compare("50 goroutines, PUT", 50, puts), compare("50 goroutines, GET", 50, gets))
+	compare("one PUT at a time", 1, puts)
+	compare("one GET at a time", 1, gets)
+	compare("50 tasks, PUT", 50, puts)
+	compare("50 tasks, GET", 50, gets)
 	pipelining.Close()
 	must(store.Close())
 	must(grid.Close())
-	if lowest < 1 {
-		os.Exit(1)
-	}
 }

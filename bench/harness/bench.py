@@ -27,11 +27,13 @@ class Options:
     scale: float
     seconds: float
     valkey: str
+    peers: str = ''  # The directory with the Redis clients of each language
 
 
 class Bench:
     def __init__ (self, options: Options, build: str) -> None:
         self.options, self.build = options, build
+        self.round = -1
         self._directories: list [str] = []
         self._cache_clears: list [Callable [[], None]] = []
 
@@ -42,6 +44,7 @@ class Bench:
         return cached
 
     def begin_round (self) -> None:
+        self.round += 1
         for clear in self._cache_clears:
             clear ()
 

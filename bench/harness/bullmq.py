@@ -30,7 +30,7 @@ def synced (bench: Bench) -> list [Line]:
     """Both sides replicate, authenticate and sync every write. BullMQ does not wait for Valkey's replica."""
     partitioned = cache (partial (servers.Zgrid, bench, members=3, synced=True, authenticated=True))
     primary = cache (partial (servers.one_partition, bench, synced=True, authenticated=True))
-    valkey = cache (partial (servers.redis, bench, bench.options.valkey, replica=True, synced=True, authenticated=True))
+    valkey = cache (partial (servers.redis, bench, bench.options.valkey, replicas=1, synced=True, authenticated=True))
 
     def rate (target: Target, prefix: str = 'bull') -> float:
         return _rate (bench, target.port, prefix, target.flags)

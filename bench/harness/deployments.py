@@ -4,9 +4,9 @@ import shutil
 from functools import cache, partial
 from typing import Callable, NamedTuple
 
-from . import load, servers
+from . import load, processes, servers, sustained
 from .bench import Bench
-from .lines import MICROSECONDS, THOUSANDS, WHOLE_MICROSECONDS, Line, Probe, Unit
+from .lines import MICROSECONDS, THOUSANDS, WHOLE_MICROSECONDS, Line, Probe, Unit, field
 from .load import PROTOCOLS, Shape, Target
 
 RATE = Unit (THOUSANDS.name, THOUSANDS.scale, digits=2)  # One connection reaches only a few thousand synced writes
@@ -46,14 +46,14 @@ def _lines (bench: Bench, setup: str, start: Callable [[], servers.Zgrid], peers
             for case in cases for label, protocol in PROTOCOLS.items ()]
 
 
-def _valkey (bench: Bench, setup: str, **options: bool) -> dict [str, Callable [[], Target]]:
+def _valkey (bench: Bench, setup: str, replicas: int = 0, **options: bool) -> dict [str, Callable [[], Target]]:
     program = bench.options.valkey
-    return {f'{servers.release_name (program)}, {setup}': partial (servers.redis, bench, program, **options)}
+    return {f'{servers.release_name (program)}, {setup}': partial (servers.redis, bench, program, replicas=replicas, **options)}
 
 
 def _synced_cluster (bench: Bench, setup: str, authenticated: bool, cases: list [Case],
                      start: Callable [..., servers.Zgrid] = partial (servers.Zgrid, members=3)) -> list [Line]:
-    peers = _valkey (bench, '`WAITAOF 1 1 0`' + (', password' if authenticated else ''), replica=True, synced=True,
+    peers = _valkey (bench, '`WAITAOF 1 1 0`' + (', password' if authenticated else ''), replicas=1, synced=True,
                      authenticated=authenticated)
     if not servers.has_waitaof (bench.options.valkey):
         peers = {}
@@ -82,7 +82,7 @@ def synced (bench: Bench) -> list [Line]:
 def replicated (bench: Bench) -> list [Line]:
     """Three members without disks, with all clients at one of them."""
     return _lines (bench, '3 members in memory', partial (servers.Zgrid, bench, members=3),
-                   _valkey (bench, 'a replica, `WAIT 1 0`', replica=True),
+                   _valkey (bench, 'a replica, `WAIT 1 0`', replicas=1),
                    [Case (Shape ('put'), 0.65), Case (Shape ('put'), 0.9, at_primary=True),
                     Case (Shape ('put', 50), 1.0), Case (Shape ('put', 50, 64), 1.25),
                     Case (Shape ('get'), 0.5), Case (Shape ('get'), 0.95, at_primary=True),
@@ -92,7 +92,7 @@ def replicated (bench: Bench) -> list [Line]:
 def deep_pipelines (bench: Bench) -> list [Line]:
     """Like `replicated`, from plain DEALER sockets that send one request in each message."""
     zgrid = cache (partial (servers.Zgrid, bench, members=3))
-    (name, start), = _valkey (bench, 'a replica, `WAIT 1 0`', replica=True).items ()
+    (name, start), = _valkey (bench, 'a replica, `WAIT 1 0`', replicas=1).items ()
     valkey = cache (start)
 
     def rate (is_zgrid: bool, shape: Shape) -> float:
@@ -106,7 +106,7 @@ def deep_pipelines (bench: Bench) -> list [Line]:
 def one_partition (bench: Bench) -> list [Line]:
     """Three members without disks and with a single partition, with all clients at its primary."""
     return _lines (bench, '3 members in memory, 1 partition, at the primary', partial (servers.one_partition, bench),
-                   _valkey (bench, 'a replica, `WAIT 1 0`', replica=True),
+                   _valkey (bench, 'a replica, `WAIT 1 0`', replicas=1),
                    [Case (Shape ('put', 50), 1.7), Case (Shape ('get', 50), 1.1)])
 
 
@@ -140,6 +140,39 @@ def authenticated_primary (bench: Bench) -> list [Line]:
     """The same with a single partition, and all clients at its primary."""
     return _synced_cluster (bench, '3 members synced and authenticated, 1 partition, at the primary', True,
                             [Case (Shape (mix, 50, depth)) for mix in ('put', 'get') for depth in (1, 64)], servers.one_partition)
+
+
+def three_replicas (bench: Bench) -> list [Line]:
+    """Redis clients at three members that each sync every write, in sentinel mode and in a partitioned cluster. Valkey
+    has a master and two replicas."""
+    def start (sentinel: bool, *flags: str) -> servers.Zgrid:
+        return servers.Zgrid (bench, *flags, members=3, copies=3, synced=True, sentinel=sentinel)
+
+    def ours (sentinel: bool, shape: Shape) -> load.Figures:
+        if shape.mix == 'put':
+            return sustained.through_snapshots (bench, partial (start, sentinel), lambda cluster, seconds: load.run (
+                bench, cluster.target ('redis'), shape, seconds))
+        return load.run (bench, for_reads (sentinel).target ('redis'), shape)
+
+    def theirs (waits: bool, shape: Shape) -> load.Figures:
+        if not servers.has_waitaof (bench.options.valkey):
+            raise processes.Failed ('this row needs WAITAOF, which came with version 7.2; see --valkey')
+        return load.run (bench, valkey () if waits else valkey ()._replace (flags=()), shape,
+                         sustained.seconds (bench) if shape.mix == 'put' else None)
+
+    for_reads = cache (start)
+    valkey = cache (partial (servers.redis, bench, bench.options.valkey, replicas=2, synced=True))
+    zgrid_figures, valkey_figures = bench.once_per_round (ours), bench.once_per_round (theirs)
+
+    def line (setup: str, sentinel: bool, shape: Shape, waits: bool) -> Line:
+        peer = servers.release_name (bench.options.valkey) + (', `WAITAOF 1 2 0`' if waits else ', no waiting')
+        return Line (f'3 replicas synced, {setup}: {shape}, against {peer}', RATE,
+                     field (partial (zgrid_figures, sentinel, shape), 'per_second'),
+                     {peer: field (partial (valkey_figures, waits, shape), 'per_second')})
+
+    return [line (setup, sentinel, Shape (mix, 50, depth), waits)
+            for mix, waits in (('put', True), ('put', False), ('get', False)) for depth in (1, 64)
+            for setup, sentinel in (('sentinel mode', True), ('partitioned', False))]
 
 
 def transactions (bench: Bench) -> list [Line]:

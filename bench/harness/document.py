@@ -1,137 +1,100 @@
-#  document: the table, and its place in doc/benchmarks.md.
+#  document: the result of a line, and the tables that bench/run prints.
 #  SPDX-License-Identifier: MPL-2.0
-import json
+import dataclasses
 import math
-import os
 import statistics
-import sys
 import time
+from typing import Iterable
 
-BEGIN = '<!-- printed by bench/run: begin -->'
-END = '<!-- printed by bench/run: end -->'
+from .bench import Options
+
 NOISE = 0.05  # Two builds whose results differ by less than this count as equal
 
+Facts = list [tuple [str, str]]
 
-def _ratio (ours, theirs):
+
+def _ratio (ours: float, theirs: float) -> float:
     if theirs == 0:
         return math.inf if ours > 0 else 1 if ours == 0 else math.nan
     return ours / theirs
 
 
+@dataclasses.dataclass
 class Result:
     """One line of the table. Figures are lists, one for each round, and NaN where they could not be measured. The
     target is what the median of the rounds' ratios must reach (`most`: not exceed), or of the figures where there
     is no peer; None: the line is there for comparison."""
 
-    def __init__ (self, what: str, ours: list [float], theirs: list [float], target: float | None, *, most: bool,
-                  unit: str, scale: float, digits: int, peer: str) -> None:
-        self.what, self.ours, self.theirs, self.target, self.most = what, ours, theirs, target, most
-        self.unit, self.scale, self.digits, self.peer = unit, scale, digits, peer
-        self.ratios = [_ratio (our, their) for our, their in zip (ours, theirs)] if theirs else list (ours)
-
-    def fields (self):
-        return {name: value for name, value in vars (self).items () if name != 'ratios'}
+    what: str
+    ours: list [float]
+    theirs: list [float]
+    target: float | None
+    most: bool
+    unit: str
+    scale: float
+    digits: int
+    peer: str
 
     @property
-    def ratio (self):
+    def ratios (self) -> list [float]:
+        return list (map (_ratio, self.ours, self.theirs)) if self.theirs else self.ours
+
+    @property
+    def ratio (self) -> float:
         return statistics.median (self.ratios)
 
-    @property
-    def met (self):
-        return self.ratio <= self.target if self.most else self.ratio >= self.target
-
-    def _figure (self, figures):
+    def _figure (self, figures: list [float]) -> str:
         if any (map (math.isnan, figures)):
             return 'not available'
         low, middle, high = (f'{number / self.scale:.{self.digits}f}'
                              for number in (min (figures), statistics.median (figures), max (figures)))
         return f'{middle} ({low}…{high}) {self.unit}'
 
-    def cells (self, brief=False):
-        """The workload, its result, the baseline and their ratio. A brief baseline is named only if it is not Valkey."""
+    def cells (self) -> list [str]:
+        """The workload, its result, the baseline and their ratio."""
         if not self.theirs:
             return [self.what, self._figure (self.ours), self.peer or '–', '–']
         ratio = f'{self.ratio:.2f} ({min (self.ratios):.2f}…{max (self.ratios):.2f}) ×'
-        is_named = self.peer and not (brief and 'Valkey' in self.peer)
-        baseline = (f'{self.peer}: ' if is_named else '') + self._figure (self.theirs)
+        baseline = (f'{self.peer}: ' if self.peer else '') + self._figure (self.theirs)
         return [self.what, self._figure (self.ours), baseline, '–' if math.isnan (self.ratio) else ratio]
 
-    def verdict (self):
+    def verdict (self) -> list [str]:
         """The target, and whether it was met."""
         if self.target is None or math.isnan (self.ratio):
             return ['–', '–']
         target = f'{self.target:g} ×' if self.theirs else f'{self.target / self.scale:g} {self.unit}'
-        return [f'{"≤" if self.most else "≥"} {target}', 'met' if self.met else '**missed**']
+        is_met = self.ratio <= self.target if self.most else self.ratio >= self.target
+        return [f'{"≤" if self.most else "≥"} {target}', 'met' if is_met else '**missed**']
 
-    def change (self):
+    def change (self) -> str:
         """How the result differs from that of another build. All rounds must agree."""
         if math.isnan (self.ratio) or abs (self.ratio - 1) < NOISE or min (self.ratios) <= 1 <= max (self.ratios):
             return '–'
         return 'better' if (self.ratio < 1) == self.most else '**worse**'
 
 
-class Store:
-    """What the rows have found for one commit, in the build folder."""
+def markdown (head: list [str], rows: Iterable [list [str]]) -> str:
+    def line (cells: list [str]) -> str:
+        return '|' + ''.join (f' {cell} |' if cell else ' |' for cell in cells)
 
-    def __init__ (self, options, facts, again):
-        self.path = os.path.join (options.build, 'bench-results.json')
-        self.key = [facts ['commit'], facts ['valkey-server'], options.rounds, options.scale, options.seconds]
-        self.rows = {}
-        try:
-            with open (self.path) as file:
-                kept = json.load (file)
-            if kept ['key'] == self.key and not again:
-                self.rows = {name: [Result (**fields) for fields in results]
-                             for name, results in kept ['rows'].items ()}
-        except (OSError, ValueError, KeyError, TypeError):
-            pass  # None yet, or of another release
-
-    def keep (self, name, results):
-        self.rows [name] = results
-        rows = {row: [result.fields () for result in found] for row, found in self.rows.items ()}
-        with open (self.path, 'w') as file:
-            json.dump ({'key': self.key, 'rows': rows}, file)
+    return '\n'.join ([line (head), '|---' * len (head) + '|', *map (line, rows)])
 
 
-def _markdown (facts, options, head, rows):
-    lines = [f'Measured on {time.strftime ("%Y-%m-%d", time.gmtime ())} in {options.rounds} rounds, '
-             f'with {options.seconds:g} s for each timed measurement'
-             + (f' and sizes scaled by {options.scale:g}, so **the results are not comparable** with those of a full run.'
-                if options.scale != 1 else '.'),
-             '; '.join (f'{name}: {value}' for name, value in facts) + '.', '']
-    lines += ['| ' + ' | '.join (head) + ' |', '|---' * len (head) + '|']
-    return '\n'.join (lines + ['| ' + ' | '.join (row) + ' |' for row in rows])
+def _preface (facts: Facts, options: Options) -> str:
+    return (f'Measured on {time.strftime ("%Y-%m-%d", time.gmtime ())} in {options.rounds} rounds, '
+            f'with {options.seconds:g} s for each timed measurement'
+            + (f' and sizes scaled by {options.scale:g}, so **the results are not comparable** with those of a full run.\n'
+               if options.scale != 1 else '.\n')
+            + '; '.join (f'{name}: {value}' for name, value in facts) + '.\n\n')
 
 
-def comparison (facts, results, options, other):
+def comparison (facts: Facts, results: list [Result], options: Options, other: str) -> str:
     """The results of two builds as Markdown."""
-    rows = {result.what: result.cells () + [result.change ()] for result in results}
-    return _markdown (facts, options, ['Workload', options.build, other, 'Ratio', ''], rows.values ())
+    return _preface (facts, options) + markdown (['Workload', options.build, other, 'Ratio', ''],
+                                                 (result.cells () + [result.change ()] for result in results))
 
 
-def table (facts, results, options, *, targets):
-    """The results as Markdown. Targets are for developers, so the published table leaves them out."""
-    head = ['Workload', 'Result', 'Baseline', 'Ratio']
-    if targets:
-        head += ['Target', '']
-        rows = [result.cells () + result.verdict () for result in results]
-    else:  # A workload with two targets is listed twice, and its later row has the baseline
-        rows = list ({result.what: result.cells (brief=True) for result in results}.values ())
-    return _markdown (facts, options, head, rows)
-
-
-def write (path, text):
-    """Puts the table between the markers; what people wrote around them stays."""
-    try:
-        with open (path) as file:
-            old = file.read ()
-    except FileNotFoundError:
-        old = f'# Benchmarks\n\n{BEGIN}\n{END}\n'
-    begin, end = old.find (BEGIN), old.find (END)
-    if begin < 0 or end < begin:
-        sys.exit (f'bench/run: {path} has no markers for the table')
-    new = old [:begin] + BEGIN + '\n' + text + '\n' + old [end:]
-    with open (path + '.new', 'w') as file:
-        file.write (new)
-    os.replace (path + '.new', path)
-    print (f'wrote {path}', file=sys.stderr)
+def table (facts: Facts, results: list [Result], options: Options) -> str:
+    """The results and their targets as Markdown."""
+    return _preface (facts, options) + markdown (['Workload', 'Result', 'Baseline', 'Ratio', 'Target', ''],
+                                                 (result.cells () + result.verdict () for result in results))

@@ -37,9 +37,7 @@ def _measure (bench: Bench, failure: signal.Signals, of_coordinator: bool) -> fl
         time.sleep (1 + random.random () / 4)  # The failure may come at any point between two heartbeats
         cluster.processes [list (cluster.endpoints).index (victim)].send_signal (failure)
         seconds = write_all (connection)
-    for process in cluster.processes:
-        process.kill ()
-        process.wait ()
+    cluster.kill ()
     return seconds
 
 

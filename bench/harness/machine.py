@@ -5,6 +5,7 @@ import os
 import platform
 import re
 import subprocess
+import time
 
 
 def _ask (*command):
@@ -21,6 +22,11 @@ def _processor ():
     return found.group (1) if found else platform.machine ()
 
 
+def _is_virtual ():
+    with open ('/proc/cpuinfo') as info:
+        return bool (re.search (r'^flags\s*:.* hypervisor\b', info.read (), re.M))
+
+
 def _memory_gib ():
     return os.sysconf ('SC_PAGE_SIZE') * os.sysconf ('SC_PHYS_PAGES') / 2**30
 
@@ -32,11 +38,12 @@ def _system ():
 
 
 def _commit (source):
-    commit = _ask ('git', '-C', source, 'rev-parse', '--short=12', 'HEAD')
+    """The last commit that changed the server or a client."""
+    paths = ('--', 'src', 'include', 'clients')
+    commit = _ask ('git', '-C', source, 'log', '-1', '--format=%h', '--abbrev=12', *paths)
     if not commit:
         return 'unknown'
-    changed = _ask ('git', '-C', source, 'status', '--porcelain', '--untracked-files=no', '--', 'src',
-                    'include', 'bench')
+    changed = _ask ('git', '-C', source, 'status', '--porcelain', '--untracked-files=no', *paths)
     return commit + (' and changes' if changed else '')
 
 
@@ -63,11 +70,12 @@ def _redis (program):
     return ' '.join (redis_release (program) or ['none'])
 
 
-def facts (source, build, valkey):
-    """Pairs of a name and what stands for it."""
+def facts (source: str, build: str, valkey: str) -> list [tuple [str, str]]:
+    """Pairs of a name and its value."""
     zgridd = _ask (os.path.join (build, 'zgridd'), '--version')
     return [
-        ('Machine', f'{_processor ()}, {os.cpu_count ()} cores, {_memory_gib ():.0f} GiB'),
+        ('Machine', f'{_processor ()}, {os.cpu_count ()} cores, {_memory_gib ():.0f} GiB'
+                    + (', virtual' if _is_virtual () else '')),
         ('System', f'{_system ()}, Linux {".".join (platform.release ().split (".") [:2])}'),
         ('commit', _commit (source)),
         ('zgrid', zgridd.splitlines () [0] if zgridd else 'unknown'),
@@ -81,21 +89,36 @@ def facts (source, build, valkey):
     ]
 
 
+def _ticks () -> list [int]:
+    """The CPU time of all cores, from user to steal. The guest times after these are already part of user and nice."""
+    with open ('/proc/stat') as stat:
+        return [int (word) for word in stat.readline ().split () [1:9]]
+
+
+def _ticks_since (began: list [int]) -> list [int]:
+    return [now - before for now, before in zip (_ticks (), began)]
+
+
+def busy_cores (seconds: float) -> float:
+    """Waits, and returns how many cores were busy meanwhile."""
+    began = _ticks ()
+    time.sleep (seconds)
+    user, nice, system, _, _, irq, softirq, _ = _ticks_since (began)
+    return (user + nice + system + irq + softirq) / os.sysconf ('SC_CLK_TCK') / seconds
+
+
 class StolenTime:
     """The share of all CPU time since its creation in which a hypervisor ran something else instead of this machine."""
 
     def __init__ (self) -> None:
-        self._began = self._ticks ()
+        self._began = _ticks ()
 
-    @staticmethod
-    def _ticks () -> list [int]:
-        """From user to steal. The guest times after these are already part of user and nice."""
-        with open ('/proc/stat') as stat:
-            return [int (word) for word in stat.readline ().split () [1:9]]
+    def share (self) -> float:
+        ticks = _ticks_since (self._began)
+        return ticks [-1] / max (1, sum (ticks))
 
     def fact (self) -> tuple [str, str]:
-        ticks = [now - before for now, before in zip (self._ticks (), self._began)]
-        return 'Stolen CPU time during the run', f'{ticks [-1] / max (1, sum (ticks)):.1%}'
+        return 'Stolen CPU time during the run', f'{self.share ():.1%}'
 
 
 def touch_memory (size: int) -> None:
@@ -105,3 +128,11 @@ def touch_memory (size: int) -> None:
         memory.madvise (mmap.MADV_HUGEPAGE)
         while memory.tell () + len (block) <= size:
             memory.write (block)
+
+
+def first_touch_ms (megabytes: int) -> float:
+    """What a MiB of unused memory costs to touch. The pause lets a virtual machine return its free memory to the host."""
+    time.sleep (3)
+    began = time.monotonic ()
+    touch_memory (megabytes << 20)
+    return (time.monotonic () - began) * 1000 / megabytes

@@ -3,7 +3,7 @@
 import time
 from functools import partial
 
-from . import processes
+from . import processes, servers
 from .bench import KEYS, VALUE_SIZE, Bench
 from .lines import BYTES, Line, field
 
@@ -41,8 +41,8 @@ def _redis (bench: Bench) -> dict [str, float]:
 
 def memory (bench: Bench) -> list [Line]:
     ours, theirs = (bench.once_per_round (partial (measure, bench)) for measure in (_zgrid, _redis))
-    what = 'Memory overhead per entry, with TTL and eviction'
+    what, peer = 'Memory overhead per entry, with TTL and eviction', servers.release_name ('redis-server')
     lines = [Line (f'{what}, {kind}', BYTES, field (ours, kind), target=limit)
              for kind, limit in (('allocated', 40), ('resident', 48))]
-    return lines + [Line (f'{what}, {kind}', BYTES, field (ours, kind), {f'redis-server, {source}': field (theirs, kind)}, 1.0)
+    return lines + [Line (f'{what}, {kind}, against {source}', BYTES, field (ours, kind), {peer: field (theirs, kind)}, 1.0)
                     for kind, source in (('allocated', 'used_memory'), ('resident', 'VmRSS'))]

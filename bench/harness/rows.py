@@ -1,7 +1,7 @@
 #  rows: the names of all rows. A row is a group of lines that share their servers (see lines.py).
 #  SPDX-License-Identifier: MPL-2.0
-from . import (bad_input, bullmq, c_client, copies, cpu, datatypes, deployments, embedded, expiry, failover, fanout,
-               follower_clients, followers, gateway, imports, instructions, limit, members, memory, monitoring, pipelines,
+from . import (bad_input, bullmq, c_client, client_libraries, copies, cpu, datatypes, deployments, embedded, expiry, failover,
+               fanout, follower_clients, followers, gateway, imports, instructions, limit, members, memory, monitoring, pipelines,
                registry, round_trips, scale, several_keys, single, storage, stores, syncs, watch)
 from .rounds import Row
 
@@ -9,7 +9,7 @@ DEPLOYMENTS: dict [str, Row] = {
     'authenticated': deployments.authenticated, 'replicated-synced': deployments.replicated_synced,
     'replicated': deployments.replicated, 'synced': deployments.synced, 'beside-writers': deployments.beside_writers,
     'in-memory': deployments.in_memory, 'syscalls': cpu.syscalls, 'threads': cpu.threads, 'idle': cpu.idle,
-    'authenticated-primary': deployments.authenticated_primary,
+    'authenticated-primary': deployments.authenticated_primary, 'three-replicas': deployments.three_replicas,
     'deep-pipelines': deployments.deep_pipelines, 'one-partition': deployments.one_partition,
     'tail': deployments.tail, 'failover': failover.failover}
 BASICS: dict [str, Row] = {
@@ -21,7 +21,7 @@ EXTRAS: dict [str, Row] = {
     'near': c_client.near, 'moves-stream': copies.moves_stream, 'expiry': expiry.expiry, 'locks': c_client.locks,
     'mix': c_client.mix, 'scan': c_client.scan, 'statistics': monitoring.statistics, 'scrape': monitoring.scrape,
     'gateway': gateway.gateway, 'import': imports.imports, 'scale': scale.scale, 'watch': watch.watch,
-    'transactions': deployments.transactions, 'members': members.members}
+    'transactions': deployments.transactions, 'members': members.members, 'client-libraries': client_libraries.clients}
 COLLECTIONS: dict [str, Row] = {
     'collection-commands': datatypes.commands, 'collection-growth': datatypes.growth,
     'collection-memory': datatypes.memory, 'collection-removal': datatypes.removal, 'bullmq': bullmq.bullmq,
@@ -43,12 +43,3 @@ STORES: dict [str, Row] = {
 GROUPS = {'deployments': DEPLOYMENTS, 'basics': BASICS, 'extras': EXTRAS, 'collections': COLLECTIONS, 'counts': COUNTS,
           'registry': REGISTRY, 'followers': FOLLOWERS, 'stores': STORES}
 ROWS = DEPLOYMENTS | BASICS | EXTRAS | COLLECTIONS | COUNTS | REGISTRY | FOLLOWERS | STORES
-
-#  The table of doc/benchmarks.md. It has the lines of each row whose labels contain one of these texts, or all of them.
-TABLE: dict [str, list [str]] = {
-    'authenticated': ['Redis', 'in flight'], 'authenticated-primary': ['Redis'], 'failover': [],
-    'replicated': ['1 connection, Redis', 'connections, Redis'], 'one-partition': ['Redis'], 'in-memory': ['Redis'],
-    'tail': ['GET'], 'pipelines': ['x 16'], 'several-keys': [],
-    'bullmq': ['standalone', 'another member', 'memory, without'], 'bullmq-synced': [],
-    'pipelined': ['GET'], 'embedded': ['Embedded GET'], 'memory': ['resident'], 'small-collections': [],
-    'collection-memory': ['resident']}

@@ -18,11 +18,12 @@ def _partition (key: bytes, partitions: int) -> int:
 
 
 class Zgrid:
-    """A standalone node, or a cluster. Clients connect to the first member."""
+    """A standalone node, or a cluster. Clients connect to the first member, or in sentinel mode to the master."""
 
     def __init__ (self, bench: Bench, *flags: str, members: int = 1, synced: bool = False,
-                  authenticated: bool = False, filled: bool = True, copies: int = 2) -> None:
+                  authenticated: bool = False, filled: bool = True, copies: int = 2, sentinel: bool = False) -> None:
         self.bench, self._copies = bench, copies
+        self._redis_endpoints: dict [str, str] = {}  # In sentinel mode, by the member's client endpoint
         if copies != 2:
             flags += ('--set', f'cluster.copies={copies}')
         self._admin: tuple [str, ...] = ()
@@ -34,9 +35,12 @@ class Zgrid:
         for index, peer in enumerate (peers):
             cluster = ['--peer', peer, '--seeds', ','.join (peers), '--expect', str (members)] if members > 1 else []
             disk = ['--path', bench.directory (), '--set', 'storage.sync=always'] if synced else []
-            #  With a fixed port, clients find a member again after a restart
-            self._commands.append (bench.zgridd_command ('--name', f'member{index}', *cluster, *disk, *flags,
-                                                         port=str (processes.free_port ())))
+            port = str (processes.free_port ())  # With a fixed port, clients find a member again after a restart
+            mode = []
+            if sentinel:
+                server = self._redis_endpoints [f'tcp://127.0.0.1:{port}'] = f'tcp://127.0.0.1:{processes.free_port ()}'
+                mode = ['--sentinel', 'mymaster', '--set', f'gateway.endpoint={server}']
+            self._commands.append (bench.zgridd_command ('--name', f'member{index}', *cluster, *disk, *mode, *flags, port=port))
         nodes = processes.start_servers (self._commands)
         self.processes = [process for process, _ in nodes]
         self.endpoints = {f'member{index}': endpoint for index, (_, endpoint) in enumerate (nodes)}
@@ -44,8 +48,18 @@ class Zgrid:
         if members > 1:
             processes.until ('a balanced cluster', partial (bench.is_balanced, self.endpoint, members, *self._admin,
                                                             copies=copies))
+        if sentinel:
+            self.endpoint = self.endpoints [self.primaries () [0]]
         if filled:
             load.fill (bench, self.target ('batch'))
+
+    def addresses (self) -> list [str]:
+        return [endpoint.removeprefix ('tcp://') for endpoint in self.endpoints.values ()]
+
+    def kill (self) -> None:
+        for process in self.processes:
+            process.kill ()
+            processes.stop (process)
 
     def restart (self, *indexes: int) -> None:
         """Starts members again that have been sent a signal, and waits until the cluster is safe."""
@@ -79,7 +93,10 @@ class Zgrid:
         return keys
 
     def target (self, protocol: str, endpoint: str | None = None) -> Target:
-        return Target (protocol, processes.port_of (endpoint or self.endpoint), self._login.get (protocol, ()))
+        endpoint = endpoint or self.endpoint
+        if protocol == 'redis':
+            endpoint = self._redis_endpoints.get (endpoint, endpoint)
+        return Target (protocol, processes.port_of (endpoint), self._login.get (protocol, ()))
 
     def primaries (self) -> list [str]:
         return [one ['primary'] for one in self.bench.ask (self.endpoint, *self._admin, 'partitions')]
@@ -129,9 +146,8 @@ def has_waitaof (program: str) -> bool:
     return release is not None and [int (part) for part in release [1].split ('.') [:2]] >= [7, 2]
 
 
-def redis (bench: Bench, program: str, *, replica: bool = False, synced: bool = False,
-           authenticated: bool = False) -> Target:
-    """Redis or Valkey. With a replica, writes wait until it has them, and if synced, until both have them on disk."""
+def redis (bench: Bench, program: str, *, replicas: int = 0, synced: bool = False, authenticated: bool = False) -> Target:
+    """Redis or Valkey. Writes wait until a replica has them, or if synced, until all servers have them on disk."""
     def start (*settings: str) -> processes.Redis:
         disk = ('--appendonly', 'yes', '--appendfsync', 'always') if synced else ()
         return processes.Redis ('--dir', bench.directory (), *disk, *settings, program=program)
@@ -147,10 +163,10 @@ def redis (bench: Bench, program: str, *, replica: bool = False, synced: bool = 
         password = secrets.token_hex (16)
         primary.configure ('requirepass', password)
         flags, login = ['-a', password], ['--masterauth', password]
-    if replica:
-        follower = start ('--replicaof', '127.0.0.1', str (primary.port), *login)
-        processes.until ('a replica in sync', lambda: is_in_sync (follower))
-        flags.append ('-W' if synced else '-w')
+    followers = [start ('--replicaof', '127.0.0.1', str (primary.port), *login) for _ in range (replicas)]
+    processes.until ('replicas in sync', lambda: all (map (is_in_sync, followers)))
+    if replicas:
+        flags += ['-W', str (replicas)] if synced else ['-w']
     return load.fill (bench, Target ('redis', primary.port, tuple (flags)))
 
 

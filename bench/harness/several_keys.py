@@ -47,7 +47,7 @@ def throughput_lines (bench: Bench, workloads: list [Workload]) -> list [Line]:
     @cache
     def port (is_zgrid: bool, deployment: int) -> int:
         if not is_zgrid:
-            return servers.redis (bench, bench.options.valkey, replica=deployment > 0).port
+            return servers.redis (bench, bench.options.valkey, replicas=min (deployment, 1)).port
         if deployment == 2:
             return servers.one_partition (bench).target ('redis').port
         return servers.Zgrid (bench, members=3 if deployment else 1).target ('redis').port

@@ -35,8 +35,7 @@ def _start (bench: Bench, program: str, address: str, settings: object) -> None:
 
 
 def zgrid (bench: Bench, replicas: int, synced: bool) -> list [str]:
-    cluster = servers.Zgrid (bench, members=MEMBERS, copies=replicas, synced=synced, filled=False)
-    return [endpoint.removeprefix ('tcp://') for endpoint in cluster.endpoints.values ()]
+    return servers.Zgrid (bench, members=MEMBERS, copies=replicas, synced=synced, filled=False).addresses ()
 
 
 def etcd (bench: Bench) -> list [str]:

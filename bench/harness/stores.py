@@ -5,7 +5,7 @@ import os
 from functools import partial
 from typing import Callable, NamedTuple
 
-from . import machine, processes, registry, servers, store_clusters
+from . import machine, processes, registry, servers, store_clusters, sustained
 from .bench import Bench
 from .lines import Line, Unit, field
 
@@ -29,7 +29,7 @@ class Store (NamedTuple):
     operations: tuple [str, ...] = tuple (OPERATIONS)
 
 
-def _measurer (bench: Bench) -> Callable [[Store, str, int], Figures]:
+def _measurer (bench: Bench, replicas: int, synced: bool) -> Callable [[Store, str, int], Figures]:
     """Every round starts new clusters, because two starts of the same servers can differ by more than two rounds."""
     stop_previous_round = bench.once_per_round (processes.kill_all)
 
@@ -49,10 +49,23 @@ def _measurer (bench: Bench) -> Callable [[Store, str, int], Figures]:
         processes.output (command (store, addresses, 'fill'))
         return addresses
 
+    def run (store: Store, addresses: list [str], operation: str, tasks: int, seconds: float) -> Figures:
+        return dict (processes.output_json ([*command (store, addresses, operation), f'-tasks={tasks}', f'-seconds={seconds}']))
+
+    def filled_zgrid (store: Store, *flags: str) -> servers.Zgrid:
+        stop_previous_round ()
+        zgrid = servers.Zgrid (bench, *flags, members=store_clusters.MEMBERS, copies=replicas, synced=True, filled=False)
+        processes.output (command (store, zgrid.addresses (), 'fill'))
+        return zgrid
+
     @bench.once_per_round
     def measure (store: Store, operation: str, tasks: int) -> Figures:
-        return dict (processes.output_json ([*command (store, filled (store), operation), f'-tasks={tasks}',
-                                             f'-seconds={bench.options.seconds}']))
+        if not synced or operation == 'read' or tasks == 1:  # One task would take minutes to fill the log
+            return run (store, filled (store), operation, tasks, bench.options.seconds)
+        if store.name != 'zgrid':
+            return run (store, filled (store), operation, tasks, sustained.seconds (bench))
+        return sustained.through_snapshots (bench, partial (filled_zgrid, store), lambda zgrid, seconds: run (
+            store, zgrid.addresses (), operation, tasks, seconds))
 
     return measure
 
@@ -63,7 +76,7 @@ def _setup (replicas: int, synced: bool) -> str:
 
 def _lines (bench: Bench, replicas: int, synced: bool, peers: list [Store]) -> list [Line]:
     """The throughput and the p99 for each operation, number of tasks and peer."""
-    measure = _measurer (bench)
+    measure = _measurer (bench, replicas, synced)
     zgrid = Store ('zgrid', partial (store_clusters.zgrid, bench, replicas, synced), 'zgrid')
     return [Line (f'{_setup (replicas, synced)}: {label}, {tasks} task{"s" if tasks > 1 else ""}, {metric}, against {peer.name}',
                   unit, field (partial (measure, zgrid, operation, tasks), figure),
@@ -108,7 +121,7 @@ def two_in_memory (bench: Bench) -> list [Line]:
 
 def cluster_client (bench: Bench) -> list [Line]:
     """The same Redis Cluster client on both sides. zgrid waits for its replica, and Valkey does not."""
-    measure = _measurer (bench)
+    measure = _measurer (bench, 2, False)
     zgrid = Store ('zgrid', partial (store_clusters.zgrid, bench, 2, False), 'rueidis')
     valkey = Store (f'{servers.release_name (bench.options.valkey)} Cluster, no waiting', _valkey_cluster (bench, False),
                     'rueidis')

@@ -136,6 +136,6 @@ func main() {
 	}
 	requests := make([]func() error, *tasks)
 	inParallel(*tasks, func(task int) { requests[task] = newTask(target, keys, task) })
-	measure(requests, length/warmUpDivisor)
+	measure(requests, min(length/warmUpDivisor, maxWarmUp))
 	fmt.Println(measure(requests, length))
 }

@@ -9,8 +9,11 @@ import (
 	"time"
 )
 
-// The clients open their connections during a warm-up, which takes this fraction of the measurement's time.
-const warmUpDivisor = 4
+// The clients open their connections during a warm-up, which takes this fraction of the measurement's time, up to a limit.
+const (
+	warmUpDivisor = 4
+	maxWarmUp     = 500 * time.Millisecond
+)
 
 // A measurement ends early once its tasks have recorded this many latencies.
 const maxRequests = 1 << 25
