@@ -1,5 +1,5 @@
 #  SPDX-License-Identifier: MPL-2.0
-#  Not built by make all: `make bench-programs`, and `make bench` measures.
+#  Not built by make all: `make bench-programs`. `make bench PEERS=DIR` also measures the published figures.
 EXTRA_PROGRAMS = bench-echo bench-fanout bench-followers bench-hiredis bench-hits bench-load bench-local bench-minimal \
     bench-misses bench-near bench-operations bench-scale bench-scan bench-small-tables bench-stream bench-watch
 CLEANFILES += $(EXTRA_PROGRAMS)
@@ -75,10 +75,10 @@ EXTRA_DIST += bench/harness/followers.py $(addprefix bench/registry/followers/,e
 EXTRA_DIST += bench/harness/follower_clients.py $(addprefix bench/followers/,Followers.java followers.mjs followers.py)
 EXTRA_DIST += bench/harness/limit.py bench/harness/store_clusters.py bench/harness/stores.py \
     $(addprefix bench/stores/,go.mod go.sum etcd.go goredis.go main.go measure.go nats.go olric.go rueidis.go valkey.go zgrid.go)
-EXTRA_DIST += $(addprefix bench/harness/,client_libraries.py sustained.py)
+EXTRA_DIST += bench/publish bench/results.json $(addprefix bench/harness/,client_libraries.py pages.py published.py sustained.py)
 
 bench-programs: $(EXTRA_PROGRAMS)
 bench: all
 	$(MAKE) bench-programs
-	$(top_srcdir)/bench/run --build $(abs_builddir)
+	$(top_srcdir)/bench/publish --build $(abs_builddir) $(addprefix --peers ,$(PEERS))
 .PHONY: bench bench-programs

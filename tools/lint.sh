@@ -64,6 +64,7 @@ if_changed '^src/core/monitoring/http/.*\.(html|css|js)$' tools/check-page.py
 if_changed '^clients/.*\.(py|go|java|js|ts)$' tests/system/check_client_sources.sh
 if_changed '^clients/|/(op|zgrid_status)\.def$' tools/check-client-tables.py
 if_changed '^clients/python/|^tools/check-blocking-client' tools/check-blocking-client.py
+if_changed '^(README|doc/benchmarks)\.md$|^bench/' tools/check-figures.py
 if_changed '^examples/(cpp|perl|ruby|rust)/' tools/check-examples.sh
 cd "$ZGRID_BUILD" || exit 1
 if_changed '^include/' "$srcdir/tools/check-headers.sh"
