@@ -101,34 +101,29 @@ def _members (what: str, pattern: str) -> Row:
 
 ETCD, NATS = Store ('stores-3-synced', 'etcd *'), Store ('stores-3-synced', 'NATS *')
 VALKEY_CLUSTER, OLRIC = Store ('stores-2-synced', '* rueidis, no waiting'), Store ('stores-2-in-memory', 'Olric *')
-DELAY = Figure ('followers-delay', 'to one follower')
 CHANGES = Figure ('followers-changes', 'that reach ten followers')
 SYNC = Figure ('followers-bulk', 'follow * rows, until synced')
 OWN = Figure ('followers-owned', 'until a follower has them')
 
 README = {
-    'stores': Table (['zgrid compared with', 'What that store promises', 'Writes', 'Reads'], [
-        ['etcd; three synced replicas', 'The same as zgrid', *ETCD.multiples ()],
-        ['NATS KV; three synced replicas', 'Durable writes, but reads may be stale', *NATS.multiples ()],
-        ['Olric; two replicas in memory', 'Best effort', *OLRIC.multiples ()],
+    'stores': Table (['zgrid compared with', 'Notes', 'Writes', 'Reads'], [
+        ['etcd; three synced replicas', 'It promises the same as zgrid', *ETCD.multiples ()],
+        ['The same, with followers', 'Writes from 500 tasks that reach ten followers; a new follower reads 300,000 rows',
+         Cell (CHANGES, 'multiple'), Cell (SYNC, 'multiple')],
+        ['The same, with an owned table', 'The time until a follower has its 50,000 rows', Cell (OWN, 'multiple'), ''],
+        ['NATS KV; three synced replicas', 'Its writes are durable, but reads may be stale', *NATS.multiples ()],
+        ['Olric; two replicas in memory', 'Its consistency is best effort', *OLRIC.multiples ()],
         ['Valkey Cluster with rueidis; two synced replicas', 'It does not wait for the replica, so a failover can lose writes',
          *VALKEY_CLUSTER.multiples ()],
         ['Valkey with `WAITAOF`, for Redis clients in the setup above; three synced replicas',
          'Three disks have each write, but a failover is not guaranteed to keep it', *_redis_multiples ('sentinel mode')],
-        ['The same, for Redis clients at any member of a partitioned cluster', '', *_redis_multiples ('partitioned')],
-        ['Valkey without waiting, for Redis clients in the setup above', 'A failover can lose writes',
-         Cell (_redis ('sentinel mode', 'PUT, 50 connections'), 'multiple'), '']]),
-    'followers': Table (['Followed tables compared with etcd; three synced replicas', 'Speed'], [
-        ['A write reaches a follower', Cell (DELAY, 'multiple')],
-        ['Changes from 500 tasks reach ten followers', Cell (CHANGES, 'multiple')],
-        ['A new follower loads 300,000 rows', Cell (SYNC, 'multiple')],
-        ['A process owns 50,000 rows, and a follower receives them', Cell (OWN, 'multiple')]])}
+        ['The same, for Redis clients at any member of a partitioned cluster', '', *_redis_multiples ('partitioned')]])}
 
 BENCHMARKS = {
     'followers': Table (['', 'zgrid', 'etcd', BETTER], [
         _against ('List a map of ten rows', 'followers-small', 'list a map of ten rows'),
         _against ('Connect, and follow those ten', 'followers-small', 'follow ten rows'),
-        _against ('From the start of a write to one follower', *DELAY),
+        _against ('From the start of a write to one follower', 'followers-delay', 'to one follower'),
         _against ('The same to the last of 100 followers', 'followers-delay', 'to the last of * followers'),
         _against ('Changes from 500 tasks that reach ten followers', *CHANGES),
         _against ('Store 300,000 rows', 'followers-bulk', 'store * rows'),
