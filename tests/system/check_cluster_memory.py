@@ -87,7 +87,8 @@ def no_eviction(site):
     load(site, "data", 9500)
     wait("safe warns", lambda: "the others lack" in site.tool("n2", "safe")[1], 10)
     wait("safe and check pass despite the warning", lambda: passes_with_warning(site), 30)
-    check(site.tool("n2", "safe", "--capacity")[0] == 1, "safe --capacity does not fail")
+    status, text = site.tool("n2", "safe", "--capacity")
+    check(status == 1, "safe --capacity does not fail, but ends with %d: %s" % (status, text))
     move_by_hand(site)
     say("moved")
 

@@ -381,6 +381,7 @@ typedef struct {
 //  The sizes of partitions (cluster_sizes.c).
 typedef struct {
     partition_size_t *parts;    // By partition; NULL before the first report
+    node_id_t *reporters;       // By partition: the member whose report is in `parts`
     buf_t own[VIEW_ACTORS_MAX]; // The latest report of each storage actor
     bool unsent;                // One of those is newer than what the coordinator has
     node_id_t sent_to;

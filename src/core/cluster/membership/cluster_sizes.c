@@ -19,11 +19,21 @@ void
 cluster_sizes_free (cluster_t *self)
 {
     mem_free (self->sizes.parts);
+    mem_free (self->sizes.reporters);
     for (unsigned actor = 0; actor < VIEW_ACTORS_MAX; actor++)
         buf_clear (&self->sizes.own[actor]);
 }
 
-//  A former replica may still report its partition, so the view decides whose word counts.
+//  A former replica may still report its partition, so the view decides whose report counts. A backup's only
+//  stands in for the primary's, because the two differ in age, and the size would jump between them.
+static bool
+s_counts (const cluster_t *self, uint32_t partition, node_id_t reporter)
+{
+    const part_t *part = &self->known->view->parts[partition];
+    bool has_primary_report = part->primary && self->sizes.reporters[partition] == part->primary;
+    return part_has (part, reporter) && (reporter == part->primary || !has_primary_report);
+}
+
 static bool
 s_store (cluster_t *self, peer_t *peer, bytes_t report)
 {
@@ -31,7 +41,9 @@ s_store (cluster_t *self, peer_t *peer, bytes_t report)
     size_limit_t limit;
     if (!sizes_decode_limit (&reader, &limit))
         return false;
-    if (!self->sizes.parts)
+    if (!self->sizes.reporters)
+        self->sizes.reporters = mem_alloc_zero (self->config.partitions, sizeof *self->sizes.reporters);
+    if (!self->sizes.parts && self->sizes.reporters)
         self->sizes.parts = mem_alloc_zero (self->config.partitions, sizeof *self->sizes.parts);
     if (!peer || !self->known || !self->sizes.parts)
         return true;
@@ -44,9 +56,10 @@ s_store (cluster_t *self, peer_t *peer, bytes_t report)
         if (!sizes_decode_partition (&reader, self->config.partitions, &partition, &size))
             return false;
         partition_size_t *known = &self->sizes.parts[partition];
-        if (part_has (&self->known->view->parts[partition], peer->id)) {
+        if (s_counts (self, partition, peer->id)) {
             self->sizes.changed |= known->bytes != size.bytes || known->kept != size.kept;
             *known = size;
+            self->sizes.reporters[partition] = peer->id;
         }
     }
     return true;

@@ -282,6 +282,23 @@ TEST (a_failure_that_would_not_fit_is_announced_and_nothing_is_sent_in_vain)
     ck_assert_uint_eq (s_count (0) + s_count (1), 2 * S_PARTITIONS);
 }
 
+TEST (an_older_report_of_a_backup_does_not_replace_that_of_the_primary)
+{
+    s_begin (3);
+    s_set_all (4 * S_MB, 4 * S_MB);
+    s_run (10);
+    const view_t *view = grid_view (&s_grid);
+    for (unsigned node = 0; node < 3; node++) {
+        for (uint32_t partition = 0; partition < S_PARTITIONS; partition++) {
+            uint64_t bytes = view->parts[partition].primary == grid_id (&s_grid, node) ? 4 * S_MB : S_MB;
+            s_sizes[partition] = (partition_size_t) { bytes, bytes, 0 };
+        }
+        s_report (node);
+    }
+    for (unsigned node = 0; node < 3; node++)
+        ck_assert_uint_eq (s_finding (node, FINDING_CAPACITY), 2 * (4 * S_PARTITIONS - 100) * S_MB);
+}
+
 TEST (missing_replicas_avoid_a_member_without_room)
 {
     s_limits[0] = 20 * S_MB;
