@@ -17,6 +17,10 @@ const (
 	followOverdue    = 750 * time.Millisecond  // How long after its wait a request is replaced
 )
 
+// snapshotBatch is how many changes of a snapshot are applied at a time. A whole reply would outgrow the buffer that a
+// commit reuses, and allocating a new one for each reply keeps the garbage collector busy.
+const snapshotBatch = 256
+
 // follower applies the changes of a watch to a table. Its fields belong to the goroutine in run.
 type follower[V any] struct {
 	table    *Table[V]
@@ -293,11 +297,19 @@ func (f *follower[V]) collect(reply *tableReply, count int) error {
 			return err
 		}
 		source.grid.near.forget(source.name, change.key) // A read that follows must not return an older value
-		f.commit.add(contents, change)
+		if f.commit.add(contents, change); f.snapshot != nil && len(f.commit.edits) >= snapshotBatch {
+			if err := f.extendSnapshot(); err != nil {
+				return err
+			}
+		}
 	}
 	if f.snapshot == nil {
 		return nil
 	}
+	return f.extendSnapshot()
+}
+
+func (f *follower[V]) extendSnapshot() error {
 	defer f.commit.reset()
 	return f.commit.apply(f.snapshot, f.limits)
 }

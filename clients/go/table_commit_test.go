@@ -109,6 +109,20 @@ func TestSnapshotIsFetchedAheadAndItsEndSyncsTheTable(t *testing.T) {
 	want(t, []any{false, 1}, []any{table.Stale(), table.Len()}, nil)
 }
 
+func TestSnapshotReplyOfSeveralBatchesIsOneCommit(t *testing.T) {
+	s := newScript(t)
+	table, next := followCommits(t, MapOf[int](s.grid, "m"), Rows)
+	changes, expected := []any{rowsOf("h", "reset", "a", "1")}, map[string]int{}
+	for number := range 2*snapshotBatch + 1 {
+		changes, expected[fmt.Sprint(number)] = append(changes, putOf(fmt.Sprint(number), number)), number
+	}
+	changes = append(changes, rowsOf("h", "", "b", "2"))
+	s.expect("CHANGES").changes(endsAt(len(changes)), changes...)
+	want(t, len(expected)+3, len(strings.Split(next(), ", ")), nil) // The hash and its two rows are reported too
+	want(t, expected, maps.Collect(table.All()), nil)
+	want(t, map[string]int{"a": 1, "b": 2}, rowsIn(table, "h"), nil)
+}
+
 // gatedCodec announces each value that it decodes, and waits for permission.
 type gatedCodec struct {
 	decoding chan<- int
