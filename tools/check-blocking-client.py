@@ -74,7 +74,7 @@ PROSE = {
     "Another task may": "Another thread or a signal handler may",
     "Tasks may share": "Threads may share",
     "tasks may share": "threads may share",
-    "Tasks of one event loop share it.": "Threads may share it; after a fork each process has connections of its own.",
+    "Tasks of one event loop share it.": "Threads may share it; after a fork each process opens new connections.",
     "`for channel, message in ...`.": "Iterates over (channel, message).",
     "It may be async.": "It runs in its own thread.",
     ", and may be async": "",

@@ -50,7 +50,7 @@ T = TypeVar("T")
 
 
 class Grid:
-    """A cluster. Threads may share it; after a fork each process has connections of its own."""
+    """A cluster. Threads may share it; after a fork each process opens new connections."""
 
     def __init__(self, url: Url = None, *, codec: Union[str, Codec, None] = None, timeout: Optional[Duration] = None,
                  key: File = None, ca: File = None, cert: File = None, cert_key: File = None,
