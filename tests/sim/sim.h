@@ -80,6 +80,7 @@ struct event {
     uint32_t actor, number;
     channel_t channel;
     bool once; // The network may lose it, but does not double it
+    bool is_deferred; // It waits for a thread that stands still
     uint64_t a, b;
     const view_t *view;
     route_t route;
@@ -102,6 +103,12 @@ event_body (const event_t *self)
 //  It runs at that time, after everything that was given the same time before it.
 void
     sim_at (sim_t *self, uint64_t time_us, event_t *event);
+//  Like sim_at, for an event that waits until a pause ends at that time.
+void
+    sim_defer (sim_t *self, uint64_t time_us, event_t *event);
+//  Moves the deferred events that are due after that time forward to it, because all pauses end by then.
+void
+    kernel_end_pauses (sim_t *self, uint64_t time_us);
 //  The next event, taken out; NULL: there is none.
 event_t *
     kernel_take (sim_t *self);
@@ -148,6 +155,12 @@ void
 //  The traffic between the storage actors of two machines. Only with plan_t.bandwidth.
 link_traffic_t
     network_traffic (const sim_t *self, uint32_t from, uint32_t to);
+//  True if all requests from one member's machine to another are lost, and so are their replies.
+bool
+    network_drops_requests (const sim_t *self, uint32_t from, uint32_t to);
+//  True while requests of one machine to another, or replies to them, are waiting for bandwidth.
+bool
+    network_is_sending_requests (const sim_t *self, uint32_t from, uint32_t to);
 //  To be called when an event that was sent arrives.
 void
     network_arrived (sim_t *self, const event_t *event);
@@ -245,6 +258,7 @@ struct process {
     link_congestion_t congestion;
     _Atomic uint64_t commit_start;
     uint64_t router_wake;
+    uint64_t unanswered_since[SIM_SLOTS_MAX]; // By machine: since when its router's requests are lost, or 0
     const view_t *view; // The newest its beacon showed
     bool leaving, stopping;
     bool stays_down;   // When it ends, no other process is started automatically
@@ -634,7 +648,7 @@ const view_t *
 //  Totals, in the order in which they are printed.
 #define SIM_TOTALS \
     TOTAL (operations) TOTAL (retries) TOTAL (deduplicated) TOTAL (moved) TOTAL (refused) TOTAL (in_doubt) \
-    TOTAL (sessions) TOTAL (expired_sessions) TOTAL (forwarded) TOTAL (called) TOTAL (called_late) \
+    TOTAL (sessions) TOTAL (expired_sessions) TOTAL (forwarded) TOTAL (detours) TOTAL (called) TOTAL (called_late) \
     TOTAL (confirmed) TOTAL (destroyed) TOTAL (health_checks) \
     TOTAL (probes) TOTAL (safe_kills) TOTAL (procedures) TOTAL (slips) TOTAL (repeated_commands) \
     TOTAL (forced_quorums) \

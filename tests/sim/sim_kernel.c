@@ -72,6 +72,7 @@ sim_at (sim_t *self, uint64_t time_us, event_t *event)
         self->heap = realloc (self->heap, self->heap_room * sizeof *self->heap);
         assert (self->heap);
     }
+    event->is_deferred = false;
     event->time = time_us < self->now ? self->now : time_us;
     struct heap_item item = { event->time, self->serial++, event };
     uint32_t at = self->heap_count++;
@@ -80,6 +81,26 @@ sim_at (sim_t *self, uint64_t time_us, event_t *event)
         at = (at - 1) / 4;
     }
     self->heap[at] = item;
+}
+
+void
+sim_defer (sim_t *self, uint64_t time_us, event_t *event)
+{
+    sim_at (self, time_us, event);
+    event->is_deferred = true;
+}
+
+void
+kernel_end_pauses (sim_t *self, uint64_t time_us)
+{
+    event_t *first = NULL, **end = &first;
+    while ((*end = kernel_take (self)) != NULL)
+        end = &(*end)->next;
+    for (event_t *event = first, *next; event; event = next) {
+        next = event->next;
+        event->next = NULL;
+        sim_at (self, event->is_deferred && event->time > time_us ? time_us : event->time, event);
+    }
 }
 
 event_t *

@@ -80,6 +80,23 @@ network_traffic (const sim_t *self, uint32_t from, uint32_t to)
                               s_delivered (self, to, from) };
 }
 
+bool
+network_drops_requests (const sim_t *self, uint32_t from, uint32_t to)
+{
+    const event_t request = { .channel = CHANNEL_REQUESTS };
+    const impairment_t *impairment = s_impairment (self->network, from, to, &request);
+    return impairment && impairment->loss >= 1;
+}
+
+bool
+network_is_sending_requests (const sim_t *self, uint32_t from, uint32_t to)
+{
+    const network_t *network = self->network;
+    uint64_t busy_until = MAX (network->busy_until[CHANNEL_REQUESTS][from][to],
+                               network->busy_until[CHANNEL_REQUESTS][to][from]);
+    return busy_until > self->now && !network->cut[from][to] && !network->cut[to][from];
+}
+
 static void
 s_send_one (sim_t *self, uint32_t from, uint32_t to, event_t *event, uint64_t delay)
 {

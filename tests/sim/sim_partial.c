@@ -366,17 +366,21 @@ s_check_writable (sim_t *sim, uint32_t partition)
                   (double) since / 1e6);
 }
 
-//  Real routers then take a detour. The simulated ones only report the links that fail completely.
+//  Simulated routers notice only the links that fail completely. A member that reaches no other has no detour
+//  either, and is not quarantined for that (quarantine.c).
 static bool
 s_has_poor_request_link (const sim_t *sim)
 {
-    bool lacks_detour = s_state.sickness == SICK_ONE_LINK; // One failed link leads to no quarantine
+    const network_t *network = sim->network;
+    bool reaches_another = false;
     for (uint32_t at = 0; at < 2 * sim->plan.slots; at++) {
-        const impairment_t *link = &sim->network->impairments[CHANNEL_REQUESTS][at % 2][at / 2];
-        if (link->delay || (link->loss > 0 && (link->loss < 1 || lacks_detour)))
+        const uint32_t slot = at / 2;
+        const impairment_t *link = &network->impairments[CHANNEL_REQUESTS][at % 2][slot];
+        if (link->delay || (link->loss > 0 && link->loss < 1))
             return true;
+        reaches_another |= slot != network->sick && !network_drops_requests (sim, network->sick, slot);
     }
-    return false;
+    return !reaches_another;
 }
 
 //  A partition that commits is of no use to a client whose key is locked by an unfinished transaction.

@@ -16,6 +16,9 @@
 #include "sim_intents.h"
 #include "sim_tool.h"
 
+#define S_DETOUR_AFTER SIM_SECOND  // As in actors/router/router_reach.c
+#define S_RELAYED (SIM_NOBODY - 1) // In place of a route's client: another router takes a detour through this
+
 //  ------------------------------------------------------------------------------------------------
 //  What it asks for
 
@@ -54,6 +57,12 @@ s_check_body (process_t *self, bytes_t body)
     }
 }
 
+static uint32_t
+s_slot (const member_t *member)
+{
+    return (uint32_t) strtoul (member->host + 1, NULL, 10);
+}
+
 bool
 router_send (process_t *self, uint32_t gateway, node_id_t node, uint32_t actor, uint64_t mark, bytes_t body)
 {
@@ -69,7 +78,7 @@ router_send (process_t *self, uint32_t gateway, node_id_t node, uint32_t actor, 
     event->actor = actor;
     event->port = member->client_ports[actor];
     event->route = (route_t) { .client = gateway, .via = self->index, .mark = mark };
-    uint32_t slot = (uint32_t) strtoul (member->host + 1, NULL, 10);
+    uint32_t slot = s_slot (member);
     if (slot != self->slot)
         sim->totals.forwarded++;
     else
@@ -107,15 +116,76 @@ s_call (process_t *self, uint32_t actor, uint64_t mark, bytes_t body)
     event->b = process_local (self);
     if (stops && self->paused_until <= sim->now)
         self->paused_until = sim->now + chance_between (&sim->chance.routers, 1000, 2000000);
-    sim_at (sim, stops ? self->paused_until : sim->now, event);
+    sim_defer (sim, stops ? self->paused_until : sim->now, event);
     buf_clear (&out);
     return true;
+}
+
+static bool
+s_send_to_router (process_t *self, node_id_t node, uint32_t client, uint64_t mark, bytes_t body)
+{
+    uint32_t slot = s_slot (view_member (forward_view (self->forward), node));
+    event_t *event = event_new (router_on_request, body);
+    event->kind = ITEM_CLIENT;
+    event->channel = CHANNEL_REQUESTS;
+    event->once = true;
+    event->process = SIM_NOBODY;
+    event->port = SIM_ROUTER_PORT;
+    event->route = (route_t) { .client = client, .via = self->index, .mark = mark };
+    s_trace_body (self, "asks", slot, mark, body);
+    network_send (self->sim, self->slot, slot, event);
+    return true;
+}
+
+//  The router actor gives up on a connection that has not answered for a while, which is imitated here.
+static bool
+s_is_ready (void *arg, node_id_t node, uint32_t actor)
+{
+    process_t *self = arg;
+    const member_t *member = view_member (forward_view (self->forward), node);
+    (void) actor;
+    if (!member)
+        return true;
+    uint64_t *since = &self->unanswered_since[s_slot (member)];
+    if (!network_drops_requests (self->sim, self->slot, s_slot (member)))
+        *since = 0;
+    else if (*since == 0)
+        *since = self->sim->now;
+    return *since == 0 || self->sim->now < *since + S_DETOUR_AFTER;
+}
+
+static node_id_t
+s_detour (void *arg, node_id_t node)
+{
+    process_t *self = arg;
+    const view_t *view = forward_view (self->forward);
+    for (uint32_t at = 0; at < view->members_count; at++) {
+        const member_t *member = &view->members[at];
+        if (member->id != self->id && member->id != node && member->status == MEMBER_UP
+            && !network_drops_requests (self->sim, self->slot, s_slot (member))) {
+            self->sim->totals.detours++;
+            return member->id;
+        }
+    }
+    return 0;
+}
+
+static uint64_t
+s_progress_at (void *arg, node_id_t node, uint32_t actor)
+{
+    process_t *self = arg;
+    const member_t *member = view_member (forward_view (self->forward), node);
+    (void) actor;
+    bool advances = member && network_is_sending_requests (self->sim, self->slot, s_slot (member));
+    return advances ? process_local (self) : 0;
 }
 
 static bool
 s_send (void *arg, node_id_t node, uint32_t actor, uint64_t mark, bytes_t body)
 {
     process_t *self = arg;
+    if (actor == FORWARD_ROUTER)
+        return s_send_to_router (self, node, S_RELAYED, mark, body);
     return (self->sim->plan.calls && node == self->id && s_call (self, actor, mark, body))
            || router_send (self, SIM_NOBODY, node, actor, mark, body);
 }
@@ -128,7 +198,7 @@ s_reply (void *arg, bytes_t route, const bytes_t *envelope, size_t envelope_coun
     (void) envelope;
     (void) envelope_count;
     (void) records;
-    if (route.size == sizeof (route_t)) { // A handoff from another router
+    if (route.size == sizeof (route_t)) { // A handoff or a detour of another router
         route_t back;
         memcpy (&back, route.data, sizeof back);
         route_reply (self, &back, body);
@@ -176,19 +246,7 @@ s_is_reachable (void *arg, node_id_t node)
 static bool
 s_hand_off (void *arg, node_id_t node, uint64_t mark, bytes_t body)
 {
-    process_t *self = arg;
-    const member_t *member = view_member (forward_view (self->forward), node);
-    uint32_t slot = (uint32_t) strtoul (member->host + 1, NULL, 10);
-    event_t *event = event_new (router_on_request, body);
-    event->kind = ITEM_CLIENT;
-    event->channel = CHANNEL_REQUESTS;
-    event->once = true;
-    event->process = SIM_NOBODY;
-    event->port = SIM_ROUTER_PORT;
-    event->route = (route_t) { .client = SIM_NOBODY, .via = self->index, .mark = mark };
-    s_trace_body (self, "asks", slot, mark, body);
-    network_send (self->sim, self->slot, slot, event);
-    return true;
+    return s_send_to_router (arg, node, SIM_NOBODY, mark, body);
 }
 
 static bool
@@ -314,9 +372,10 @@ router_on_request (sim_t *sim, event_t *event)
     if (self && process_defer (self, event))
         return;
     network_arrived (sim, event);
-    if (self && handoff_is_mark (event->route.mark))
+    if (self && (handoff_is_mark (event->route.mark) || event->route.client == S_RELAYED)) {
+        event->route.client = SIM_NOBODY;
         s_submit (self, bytes_of (&event->route, sizeof event->route), event_body (event));
-    else if (self)
+    } else if (self)
         router_submit (self, event->route.client, event_body (event));
     event_free (event);
 }
@@ -395,7 +454,13 @@ router_start (process_t *self)
     };
     for (size_t at = 0; at < HASH_SEED_SIZE; at++)
         config.seed[at] = (uint8_t) chance_below (&self->sim->chance.routers, 256);
-    forward_port_t port = { .arg = self, .send = s_send, .reply = s_reply, .session = s_session };
+    forward_port_t port = { .arg = self,
+                            .send = s_send,
+                            .reply = s_reply,
+                            .session = s_session,
+                            .ready = s_is_ready,
+                            .detour = s_detour,
+                            .progress_at = s_progress_at };
     self->forward = forward_new (&config, &port);
     transact_config_t transact = { .committer = { .node = self->id,
                                                   .partitions = self->sim->plan.partitions,
