@@ -331,13 +331,19 @@ s_take (actor_t *self, const event_t *item)
 
 static event_fn s_on_turn, s_on_settle;
 
-static void
-s_turn_at (actor_t *self, event_fn *run, uint64_t time)
+static event_t *
+s_new_turn (const actor_t *self, event_fn *run)
 {
     event_t *turn = event_new (run, bytes_of (NULL, 0));
     turn->process = self->process->index;
     turn->actor = self->index;
-    sim_at (self->process->sim, time, turn);
+    return turn;
+}
+
+static void
+s_turn_at (actor_t *self, event_fn *run, uint64_t time)
+{
+    sim_at (self->process->sim, time, s_new_turn (self, run));
 }
 
 static void
@@ -406,7 +412,7 @@ s_stop (actor_t *self, event_fn *goes_on, uint64_t late)
     sim->totals.pauses_in_turn++;
     TRACE (sim, "n%" PRIu32 " stops inside a turn for %" PRIu64 " ms", process->slot,
            process->stop_for / 1000);
-    s_turn_at (self, goes_on, until + late);
+    sim_defer (sim, until + late, s_new_turn (self, goes_on));
 }
 
 static void
@@ -446,7 +452,7 @@ s_stalled (const actor_t *self, event_t *event)
 {
     if (self->stalled_until <= self->process->sim->now)
         return false;
-    sim_at (self->process->sim, self->stalled_until, event);
+    sim_defer (self->process->sim, self->stalled_until, event);
     return true;
 }
 

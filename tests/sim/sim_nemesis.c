@@ -641,16 +641,18 @@ nemesis_stop (sim_t *sim)
     sim->plan.distance = 0;   // Else there is never a moment without a write in flight
     network->latency_max = 10000;
     network->queue_max = UINT32_MAX;
+    const uint64_t thaw = sim->now + 200000;
     for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++) {
         process_t *process = process_at (sim, slot);
         if (!process)
             continue;
         process->stop_in_turn = false;
         for (uint32_t at = 0; at < process->actors_count; at++)
-            if (process->actors[at].stalled_until > sim->now + 200000)
-                process->actors[at].stalled_until = sim->now + 200000;
-        if (process->paused_until > sim->now + 200000)
-            process->paused_until = sim->now + 200000;
+            if (process->actors[at].stalled_until > thaw)
+                process->actors[at].stalled_until = thaw;
+        if (process->paused_until > thaw)
+            process->paused_until = thaw;
     }
+    kernel_end_pauses (sim, thaw);
     TRACE (sim, "the faults are over");
 }

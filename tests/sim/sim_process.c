@@ -69,7 +69,7 @@ process_defer (process_t *self, event_t *event)
     if (self->paused_until <= sim->now)
         return false;
     uint64_t late = sim->network->in_order ? 0 : chance_between (&sim->chance.threads, 0, 2000);
-    sim_at (sim, self->paused_until + late, event);
+    sim_defer (sim, self->paused_until + late, event);
     return true;
 }
 

@@ -38,7 +38,6 @@ static const struct {
 //  Schedules run one after the other, so one state is enough.
 static struct {
     uint64_t seen_at[SIM_SLOTS_MAX][S_CAUSES];
-    uint64_t thaws_at[SIM_SLOTS_MAX];
     uint64_t last;
     uint64_t leaderless_at; // When there was last no coordinator with a quorum
     uint64_t weather_changes, stragglers_until;
@@ -95,12 +94,9 @@ s_observe_process (const process_t *process)
         s_note (process, S_STOPPING, sim->now);
     if (!process->alive)
         return;
-    //  The end of the faults shortens a pause, but turns that are already deferred stay where they are.
-    uint64_t *thaws_at = &s_state.thaws_at[process->slot];
-    *thaws_at = MAX (*thaws_at, process->paused_until);
+    s_note (process, S_FROZEN, process->paused_until);
     for (uint32_t at = 0; at < process->actors_count; at++)
-        *thaws_at = MAX (*thaws_at, process->actors[at].stalled_until);
-    s_note (process, S_FROZEN, *thaws_at);
+        s_note (process, S_FROZEN, process->actors[at].stalled_until);
     //  A member that cannot settle the cluster's time sends heartbeats, but replicates nothing.
     if (sim->plan.ingredients & WITH (clocks) && sim->now > process->started + SIM_SECOND / 2
         && cluster_time_state (process->cluster) != CLUSTER_TIME_KNOWN)
