@@ -159,9 +159,11 @@ s_judge_probes (sim_t *sim)
     bool is_undisturbed = trouble_last () < s_state.claimed_at && !operator_keeps_clients_out (sim);
     //  Tiny logs make writes queue up, especially behind the slow syncs that come with the faults.
     //  A transaction may have to wait for those of other workloads, and any message for a late one before it.
+    //  On a thin link, each of their values of over 1 MB takes up to a second.
     bool has_tiny_log = sim->plan.log_records || sim->plan.log_bytes;
-    bool is_quick = !has_tiny_log && sim->plan.is_punctual && !(sim->faults_on && sim->plan.disks)
-                    && !(failed && failed->op == OP_TRANSACT);
+    bool is_congested = sim->plan.ingredients & WITH (thin) && (sim->plan.limits || sim->plan.allocations);
+    bool is_quick = !has_tiny_log && !is_congested && sim->plan.is_punctual
+                    && !(sim->faults_on && sim->plan.disks) && !(failed && failed->op == OP_TRANSACT);
     uint64_t limit = s_state.victim    ? S_FAILOVER
                      : !is_undisturbed ? S_UNNOTICED
                      : is_quick        ? S_WITHOUT_FAULTS

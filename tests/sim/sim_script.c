@@ -103,8 +103,9 @@ s_next_own (sim_t *sim, sim_client_t *client, pending_t *pending)
     pending->key = chance_below (&sim->chance.clients, S_OWN_KEYS);
     pending->value = (int64_t) pending->id;
     pending->partition = client->own.partition;
-    //  Some values are large; now and then one is larger than a message may be
-    if (pending->wire == OP_PUT && !sim->plan.full
+    //  Some values are large; now and then one is larger than a message may be. The judges of eviction and of
+    //  repair count only the data that they have written themselves.
+    if (pending->wire == OP_PUT && !sim->plan.full && !(sim->plan.ingredients & WITH (repair))
         && chance_of (&sim->chance.clients, sim->plan.memory_limit ? 0.7 : 0.02))
         pending->padding = chance_of (&sim->chance.clients, 0.1) ? 300000
                                                                  : chance_below (&sim->chance.clients, 60000);
