@@ -19,6 +19,7 @@ typedef struct {
     uint32_t copies;                  // Wanted
     uint32_t returning;               // Members that may soon be back with their copies
     bool hopes;                       // A member is missing, and may still return with its replicas in memory
+    bool has_stopping;                // A member is stopping, and is expected back
     bool missing;                     // Some are missing: no moves for balance
     bool undecided;                   // The way of balancing may be about to change
     bool waits;                       // More is to do than the limits allow now
@@ -238,14 +239,18 @@ s_instead_of_standby (const moving_t *moving, uint32_t partition)
 }
 
 //  Returns the member on which to rebuild a missing replica, or 0. Evictions cannot be undone, so a
-//  rebuild that needs them first waits for the missing member.
+//  rebuild that needs them first waits for the missing member. It also waits for a member that is stopping,
+//  unless the primary is one, because that primary cannot stop before the rebuild has ended.
 static node_id_t
 s_fit (const moving_t *moving, uint32_t partition, node_id_t planned)
 {
     const cluster_t *self = moving->draft->cluster;
     node_id_t node = coordinator_fit (moving->loads, partition, planned, s_barred, self);
-    const member_t *member = view_member (moving->draft->view, node);
-    if (!member || !moving->hopes || !loads_would_evict (moving->loads, partition, member))
+    const view_t *view = moving->draft->view;
+    const member_t *member = view_member (view, node);
+    const member_t *primary = view_member (view, view->parts[partition].primary);
+    bool may_wait = moving->hopes || (moving->has_stopping && !primary->stopping);
+    if (!member || !may_wait || !loads_would_evict (moving->loads, partition, member))
         return node;
     member = loads_roomiest (moving->loads, partition, 0, s_barred, self);
     if (member && !loads_would_evict (moving->loads, partition, member))
@@ -535,7 +540,8 @@ s_look (moving_t *moving)
         const member_t *member = &view->members[index];
         moving->missing |= member_pauses_balancing (member);
         moving->returning += coordinator_awaits (draft->cluster, member);
-        moving->hopes |= coordinator_hopes_for (draft->cluster, member);
+        if (coordinator_hopes_for (draft->cluster, member))
+            *(member_is_missing (member) ? &moving->hopes : &moving->has_stopping) = true;
     }
     return needs;
 }

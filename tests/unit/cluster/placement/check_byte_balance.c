@@ -333,6 +333,27 @@ TEST_LOOP (only_a_rebuild_that_would_evict_waits_for_the_missing_member, 0, 2)
     ck_assert_uint_gt (s_learners, 0);
 }
 
+//  The stopping member waits for a new replica, so that replica must not wait for the member's return.
+TEST (a_member_of_a_full_cache_can_stop_while_another_is_drained)
+{
+    s_grid.disks = true;
+    s_grid.config.return_wait = 60000;
+    s_begin (4);
+    s_set_all (13 * S_MB / 2, 0);
+    s_run (5);
+    const part_t *part = &grid_view (&s_grid)->parts[5];
+    cluster_t *stopping = s_grid.nodes[grid_number (&s_grid, part->primary)].cluster;
+    node_id_t backup = part->reps[part->reps[0] == part->primary];
+    s_grid.idle_storage = true;
+    cluster_leave (s_grid.nodes[grid_number (&s_grid, backup)].cluster, s_grid.now);
+    s_run (1);
+    cluster_stop (stopping, s_grid.now);
+    s_run (1);
+    s_grid.idle_storage = false;
+    s_run (10);
+    ck_assert (cluster_stop_work (stopping).is_handed_over);
+}
+
 TEST (a_returned_member_gets_its_own_partitions_back)
 {
     s_begin (4);
