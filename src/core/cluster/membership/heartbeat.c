@@ -419,6 +419,16 @@ cluster_active_coordinator (const cluster_t *self)
     return self->now - self->coordinator_at < self->config.timing.lease ? self->coordinator : 0;
 }
 
+//  A voter names only a coordinator that it hears itself. Two voters that repeated each other's word would
+//  believe in a dead one forever.
+static node_id_t
+s_heard_coordinator (const cluster_t *self)
+{
+    bool is_heard = self->reg.promised.node == self->coordinator
+                    && self->now - self->reg.heard_at < self->config.timing.lease;
+    return is_heard || consensus_coordinates (self) ? cluster_active_coordinator (self) : 0;
+}
+
 //  A message from a former member: the view tells it that it was removed.
 static void
 s_notify_removed (cluster_t *self, node_id_t from, uint64_t version)
@@ -483,7 +493,7 @@ heartbeat_on_hb (cluster_t *self, node_id_t from, const peer_message_t *message)
             peer->liveness.renewed_at = self->now;
         hb_ack_msg_t ack = { .sent_at = renews ? hb->sent_at : 0,
                              .cfg = self->reg.accepted->view->cfg,
-                             .coordinator = cluster_active_coordinator (self),
+                             .coordinator = s_heard_coordinator (self),
                              .clock = self->now };
         clock_add_vote (self, &ack);
         cluster_send (self, from, &(peer_message_t) { PEER_HB_ACK, .hb_ack = ack });

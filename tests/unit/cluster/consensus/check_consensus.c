@@ -488,3 +488,19 @@ TEST (failed_campaigns_get_more_time_up_to_a_limit)
         ck_assert_uint_le (s_fail_campaign (), 29 * lease);
     ck_assert_uint_ge (s_fail_campaign (), 12 * lease);
 }
+
+TEST_CASE ("no quorum", .teardown = s_teardown, .timeout = TEST_TIMEOUT);
+
+TEST (voters_do_not_remind_each_other_of_a_dead_coordinator)
+{
+    grid_init (&s_grid, 3);
+    s_grid.config.voters_max = 5;
+    unsigned coordinator = grid_begin (&s_grid, 5);
+    grid_run (&s_grid, 5000);
+    ck_assert_uint_eq (grid_view (&s_grid)->voters_count, 5);
+    for (unsigned step = 0; step < 3; step++)
+        grid_kill (&s_grid, (coordinator + step) % 5);
+    grid_run (&s_grid, 5000);
+    for (unsigned step = 3; step < 5; step++)
+        ck_assert_uint_eq (cluster_active_coordinator (s_grid.nodes[(coordinator + step) % 5].cluster), 0);
+}
