@@ -596,6 +596,7 @@ typedef struct {
     uint64_t room[SIM_PARTITIONS_MAX], last[SIM_PARTITIONS_MAX], base[SIM_PARTITIONS_MAX];
     const view_t **views; // By version; copies
     uint64_t views_room, newest;
+    uint64_t *view_times, view_times_room; // By version: when the first member had it
     node_id_t *primaries[SIM_PARTITIONS_MAX]; // By epoch
     bool cut[SIM_PARTITIONS_MAX]; // Its end was lost, as may be: clients miss what they were told
     uint64_t accepted[SIM_PARTITIONS_MAX]; // Version of the view when a loss was accepted; 0: none

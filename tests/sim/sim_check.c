@@ -185,6 +185,8 @@ check_view (sim_t *sim, process_t *process, const view_t *view)
     }
     known = check->views[view->version] = view_copy (view);
     assert (known);
+    check->view_times = s_grow (check->view_times, &check->view_times_room, view->version, sizeof (uint64_t));
+    check->view_times[view->version] = sim->now;
     sim->totals.views++;
     sim->has_wiped |= s_has_silent_wipe (check_newest (sim), view);
     for (uint32_t partition = 0; partition < view->partitions; partition++)
@@ -310,6 +312,23 @@ s_version_of_return (const check_t *check, uint32_t partition, uint64_t version)
     return version;
 }
 
+//  True if on_lost=wipe had waited long enough for that member when the view of that version was replaced.
+static bool
+s_was_given_up (const sim_t *sim, node_id_t id, uint64_t version)
+{
+    const check_t *check = &sim->check;
+    uint64_t next = version + 1, missing_since = sim->now;
+    while (next < check->newest && !check->views[next])
+        next++;
+    if (check->views[version]->on_lost != ON_LOST_WIPE || next > check->newest)
+        return false;
+    for (; version && (!check->views[version] || member_is (check->views[version], id, MEMBER_SUSPECT));
+         version--)
+        missing_since = check->views[version] ? check->view_times[version] : missing_since;
+    uint64_t wait = sim->plan.timing.forget * 1000;
+    return missing_since + wait - wait / 50 <= check->view_times[next]; // Clocks drift by 1%
+}
+
 //  All copies in sync have ended, and the partition goes on from what one disk has (durability 18, 19). What
 //  is lost may be lost.
 static void
@@ -354,7 +373,8 @@ s_check_recovery (const actor_t *actor, uint32_t partition, uint64_t epoch, uint
     uint64_t sure = holes || (check->accepted[partition] && !in_sync && !claimed) ? 0 : kept;
     for (uint64_t seq = sure + 1; part && seq <= check->last[partition]; seq++)
         for (unsigned rep = 0; rep < part->reps_count; rep++)
-            if (!s_may_lack (sim, part->reps[rep], check->log[partition][seq].at))
+            if (!s_may_lack (sim, part->reps[rep], check->log[partition][seq].at)
+                && !s_was_given_up (sim, part->reps[rep], version))
                 sim_fail (sim,
                           "p%" PRIu32 " goes on from n%" PRIu32 " without entry %" PRIu64
                           ", committed at %.3f, which n%" PRIu32 " must have",
@@ -852,5 +872,6 @@ check_destroy (sim_t *sim)
         view_destroy (&view);
     }
     free (check->views);
+    free (check->view_times);
     free (sim->history);
 }

@@ -452,7 +452,7 @@ s_check_view (sim_t *sim, const view_t *view)
             && process != s_state.slow_voter)
             sim_fail (sim, "I10: n%" PRIu32 " is healthy, but SUSPECT", process->slot);
     }
-    if (s_state.over && s_state.slow_voter) // The victim is well, and may replace the quarantined voter
+    if (s_state.slow_voter && sim->now >= s_state.ends) // The victim is back, and may replace the slow voter
         return;
     for (uint32_t partition = 0; partition < view->partitions; partition++)
         if (view->parts[partition].reps_count == 1 && view->parts[partition].primary == victim->id)

@@ -336,6 +336,19 @@ s_is_behind_later_maybe (const redis_history_t *self, const redis_call_t *call)
     return false;
 }
 
+//  A deadline starts only when the gateway's window has room, which the calls of other connections may fill.
+static bool
+s_met_full_window (const redis_history_t *self, const redis_call_t *call)
+{
+    uint64_t records = 0, deadline = self->sim->plan.gateway_deadline * 1000;
+    for (const redis_call_t *earlier = self->calls; earlier < call; earlier++) {
+        bool was_open = earlier->answered ? earlier->answered > call->sent
+                                          : earlier->sent_us + deadline > call->sent_us;
+        records += earlier->slot == call->slot && was_open ? earlier->count : 0;
+    }
+    return records >= config_value_at (self->sim, CONFIG_limits_window_records, call->slot);
+}
+
 static void
 s_check_deadline (const redis_history_t *self, const redis_call_t *call)
 {
@@ -363,7 +376,7 @@ s_check_deadline (const redis_history_t *self, const redis_call_t *call)
     else if (blocker && call->answered_us > first_since + S_SLACK_US)
         s_fail (self, "rule 5", call, "did not fail at once after", blocker);
     else if (is_one_request && call->answered_us > first_since + deadline + S_SLACK_US
-             && s_is_last (self, call))
+             && s_is_last (self, call) && !s_met_full_window (self, call))
         s_fail (self, "rule 5", call, "was answered long after its deadline", NULL);
     else if (is_one_request && call->outcome == CALL_TIMEOUT && !follows_timeout
              && !s_is_behind_later_maybe (self, call)

@@ -403,7 +403,8 @@ s_accept (sim_t *sim, s_watcher_t *watcher, bytes_t value)
         watcher->opened_at = sim->now;
     while (count--) {
         s_apply (sim, watcher, &reader);
-        if (chance_of (&sim->chance.watches, 0.03)) { // It stops here, and later resumes from the marks
+        //  It stops here, and later resumes from the marks. In the end it must catch up with a long backlog.
+        if (chance_of (&sim->chance.watches, 0.03) && sim->now < sim->plan.quiet) {
             sim->totals.watch_resumed++;
             return chance_between (&sim->chance.watches, 1000, SIM_SECOND);
         }
