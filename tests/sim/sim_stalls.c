@@ -19,7 +19,8 @@ stalls_check (const process_t *process)
         const partition_t *part = replica_find (process->actors[id % process->actors_count].storage, id);
         for (unsigned at = 0; at < part->primary.others_count; at++) {
             const copy_t *copy = &part->copies->others[at];
-            if (copy->stall.stalled >= S_STALL_MS)
+            //  A backup that declines hides nothing. It stays this long only while no view can be committed.
+            if (copy->stall.stalled >= S_STALL_MS && !follower_state_has_declined (copy->state))
                 sim_fail (process->sim,
                           "a backup of p%" PRIu32 " is stuck: it has acknowledged %" PRIu64
                           " and applied %" PRIu64 " of %" PRIu64,
