@@ -649,7 +649,8 @@ const view_t *
 //  Totals, in the order in which they are printed.
 #define SIM_TOTALS \
     TOTAL (operations) TOTAL (retries) TOTAL (deduplicated) TOTAL (moved) TOTAL (refused) TOTAL (in_doubt) \
-    TOTAL (sessions) TOTAL (expired_sessions) TOTAL (forwarded) TOTAL (detours) TOTAL (called) TOTAL (called_late) \
+    TOTAL (sessions) TOTAL (expired_sessions) TOTAL (forwarded) TOTAL (called) TOTAL (called_late) \
+    TOTAL (detours) \
     TOTAL (confirmed) TOTAL (destroyed) TOTAL (health_checks) \
     TOTAL (probes) TOTAL (safe_kills) TOTAL (procedures) TOTAL (slips) TOTAL (repeated_commands) \
     TOTAL (forced_quorums) \

@@ -38,7 +38,7 @@ rollback_save_diverged (actor_t *actor)
         const part_fork_t *fork = &actor->view->parts[partition].forks[0];
         bool is_losing = wraps_range_start (sim, fork->epoch) > check->base[partition] && fork->alone
                          && fork->last < check->base[partition] + check->last[partition];
-        //  After a forced quorum, a backup that leaves before the jump has the seal as a tail beyond the fork.
+        //  After a forced quorum, a backup that leaves before the jump has the seal beyond the fork.
         bool has_only_seal = sim->totals.forced_quorums && fork->lost && fork->jumps && !fork->alone
                              && replica_find (actor->storage, partition)->sequence == fork->last + 1;
         if (!check->accepted[partition] && !check->cut[partition] && !is_losing && !has_only_seal
