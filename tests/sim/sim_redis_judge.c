@@ -11,6 +11,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "protocol/publication.h"
 #include "sim_precedence.h"
 #include "sim_redis_history.h"
 
@@ -294,10 +295,11 @@ s_check_message (const redis_history_t *self, const redis_call_t *call, uint32_t
         //  Messages cannot wait indefinitely for a member that has failed, or for an unknown outcome.
         bool may_pass = other->is_late[subscriber] || call->is_late[subscriber]
                         || other->outcome == CALL_MAYBE;
+        bool has_timed_out = other->answered_us >= other->sent_us + PUBLICATION_WAIT_MS * UINT64_C (1000);
         if (s_writes_before (other, call) && !may_pass)
             s_fail (self, "rule 4", call, "was heard before the earlier commit of", other);
         else if (other < call && other->connection == call->connection && other->outcome == CALL_SUCCEEDED
-                 && s_waits_for (plan, other, call))
+                 && s_waits_for (plan, other, call) && !has_timed_out)
             s_fail (self, "message order", call, "was heard before its connection's earlier", other);
     }
 }
