@@ -278,6 +278,18 @@ s_writes_before (const redis_call_t *first, const redis_call_t *second)
     return false;
 }
 
+//  The later call waits only for the one between, which may have ended with MAYBE and been given up. If its
+//  connection has closed, nobody has seen that reply.
+static bool
+s_has_maybe_between (const redis_history_t *self, const redis_call_t *first, const redis_call_t *second)
+{
+    for (const redis_call_t *call = self->calls; call < self->calls + self->calls_count; call++)
+        if ((call->outcome == CALL_MAYBE || (call->outcome == CALL_UNANSWERED && !self->sim->plan.faultless))
+            && call->slot == first->slot && s_writes_before (first, call) && s_writes_before (call, second))
+            return true;
+    return false;
+}
+
 static void
 s_check_message (const redis_history_t *self, const redis_call_t *call, uint32_t subscriber)
 {
@@ -296,7 +308,7 @@ s_check_message (const redis_history_t *self, const redis_call_t *call, uint32_t
         bool may_pass = other->is_late[subscriber] || call->is_late[subscriber]
                         || other->outcome == CALL_MAYBE;
         bool has_timed_out = other->answered_us >= other->sent_us + PUBLICATION_WAIT_MS * UINT64_C (1000);
-        if (s_writes_before (other, call) && !may_pass)
+        if (s_writes_before (other, call) && !may_pass && !s_has_maybe_between (self, other, call))
             s_fail (self, "rule 4", call, "was heard before the earlier commit of", other);
         else if (other < call && other->connection == call->connection && other->outcome == CALL_SUCCEEDED
                  && s_waits_for (plan, other, call) && !has_timed_out)
