@@ -301,8 +301,10 @@ s_set_up (sim_t *sim)
 static void
 s_tear_down (sim_t *sim)
 {
-    for (uint32_t at = 0; at < sim->processes_count; at++) {
+    //  A process that ends closes its links to the others, so none is freed before all have ended.
+    for (uint32_t at = 0; at < sim->processes_count; at++)
         process_destroy (sim->processes[at]);
+    for (uint32_t at = 0; at < sim->processes_count; at++) {
         if (sim->processes[at]->owns_disk)
             disk_destroy (&sim->processes[at]->disk);
         free (sim->processes[at]);
