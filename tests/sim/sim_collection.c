@@ -27,7 +27,6 @@ typedef struct {
     uint8_t session[SESSION_SIZE];
     bool committed;
     bool may_forget; // A retry of this TAKE may find that the lease has ended
-    bool may_drop;   // Its result may be too large for a snapshot of its session
     uint64_t result;
 } s_request_t;
 
@@ -304,16 +303,6 @@ s_read_lease (log_entry_t entry, step_t *step)
     return false;
 }
 
-static bool
-s_may_pop_large_element (const collection_model_t *model, const step_t *step)
-{
-    const model_key_t *key = &model->keys[step->key];
-    for (uint32_t at = 0; step->kind == STEP_POP && at < key->count; at++)
-        if (key->elements[at].size > SESSION_RESULT_MAX)
-            return true;
-    return false;
-}
-
 static void
 s_commit_request (sim_t *sim, s_change_t change, const log_entry_t *entry)
 {
@@ -327,7 +316,6 @@ s_commit_request (sim_t *sim, s_change_t change, const log_entry_t *entry)
         s_read_lease (*entry, request->steps);
     for (uint32_t at = 0; at < request->count; at++) {
         change.step = request->steps[at];
-        request->may_drop |= s_may_pop_large_element (self->model, &change.step);
         request->result = hash_mix (request->result) + s_apply (sim, change);
     }
     const model_lease_t *lease = model_find_lease (self->model, request->steps);
@@ -433,7 +421,6 @@ s_is_right (const sim_t *sim, const s_client_t *client, const reply_t *reply)
     if (!s_is_read (request))
         return request->committed
                && (s_result_of (request, reply) == request->result
-                   || (request->may_drop && reply->status == ZGRID_OK && reply_is_dropped (reply))
                    || (request->may_forget && reply->status == ZGRID_NOTFOUND
                        && (sim->now >= request->steps->ends_at
                            || !model_find_lease (sim->collections->model, request->steps))));

@@ -19,6 +19,7 @@ enum {
     FEATURE_WHOLE_COMMITS = 7,  // Histories name transactions, and CHANGES has `commits` and `rows`
     FEATURE_RESEND_PROBES = 7,  // SNAP_PROBE, SNAP_GAP, AP_PROBE and AP_DIGEST_PLEASE
     FEATURE_SCAN_VERSIONS = 7,  // SCAN has the option `withversions`
+    FEATURE_LARGE_RESULTS = 7,  // Snapshots contain the results that exceed the usual limits of a session
     FEATURE_START_NONCE = 7, // A member's generation keeps the nonce with which it has asked to be listed
 };
 

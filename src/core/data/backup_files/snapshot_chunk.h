@@ -18,7 +18,7 @@
 
 //  Flags of a batch
 #define CHUNK_LAST 1u // Contains the sessions' floor u32, and from format level 6 the log's jumps (jumps.h)
-#define CHUNK_SESSIONS 2u
+#define CHUNK_SESSIONS 2u  // Contains sessions (dedup.c); from format level 7 also with CHUNK_MORE
 #define CHUNK_MORE 4u      // Continued in the next one
 #define CHUNK_LOCKS 8u     // Contains locks (lock_code.c), not entries
 #define CHUNK_SUMS 16u     // Contains sums of ranges (range_sums.h)

@@ -250,6 +250,19 @@ typedef struct {
     dedup_spare_t *spare; // With one, the request is recorded even if there is no memory for its result
 } s_outcome_t;
 
+//  Adds the result of a request that a snapshot has listed without it. Returns false if out of memory.
+static bool
+s_complete_request (session_table_t *table, session_t *session, session_request_t *known, s_outcome_t done)
+{
+    if (known->size || known->seq != done.seq || session->results + done.result.size > SESSION_WHOLE_MAX)
+        return true;
+    if (!s_keep_result (known, done.result, NULL))
+        return false;
+    session->results += known->size;
+    table->bytes += known->size > SESSION_RESULT_INLINE ? known->size : 0;
+    return true;
+}
+
 //  Returns the session, which may have moved, or NULL if out of memory.
 static session_t *
 s_update_session (session_table_t *table, session_t *session, s_action_t action, const request_key_t *request,
@@ -267,8 +280,10 @@ s_update_session (session_table_t *table, session_t *session, s_action_t action,
     if (action == S_ACKNOWLEDGE || request->id < session->ack)
         return session;
     uint32_t at = s_search (session, request->id) - session->first;
-    if (at < session->count && session->done[session->first + at].id == request->id)
-        return session;
+    if (at < session->count && session->done[session->first + at].id == request->id) {
+        session_request_t *known = &session->done[session->first + at];
+        return action != S_RECORD_WHOLE || s_complete_request (table, session, known, done) ? session : NULL;
+    }
     if (!(session = s_make_room (table, session, 1)))
         return NULL;
     session_request_t added = { .id = request->id, .seq = done.seq };
@@ -386,8 +401,26 @@ dedup_raise_floor (dedup_t *self, uint32_t era)
 
 typedef struct {
     uint32_t era;
-    buf_t *out;
+    buf_t *out, *omitted;
 } s_encoder_t;
+
+static void
+s_encode_session (const uint8_t id[SESSION_SIZE], uint64_t ack, uint32_t count, buf_t *out)
+{
+    buf_add (out, id, SESSION_SIZE);
+    buf_add (out, &ack, sizeof ack);
+    buf_add (out, &count, sizeof count);
+}
+
+static void
+s_encode_request (uint64_t id, uint64_t seq, bytes_t result, buf_t *out)
+{
+    uint32_t size = (uint32_t) result.size;
+    buf_add (out, &id, sizeof id);
+    buf_add (out, &seq, sizeof seq);
+    buf_add (out, &size, sizeof size);
+    buf_add (out, result.data, size);
+}
 
 static void
 s_encode (void *arg, linear_link_t *link)
@@ -395,30 +428,27 @@ s_encode (void *arg, linear_link_t *link)
     const s_encoder_t *encoder = arg;
     const session_t *session = (const session_t *) link;
     uint32_t era = encoder->era;
-    buf_t *out = encoder->out;
-    const uint8_t prefix[] = { (uint8_t) (era >> 24), (uint8_t) (era >> 16), (uint8_t) (era >> 8),
-                               (uint8_t) era };
+    request_key_t request = { .session = { (uint8_t) (era >> 24), (uint8_t) (era >> 16), (uint8_t) (era >> 8),
+                                           (uint8_t) era } };
     if (session->ack == SESSION_ENDED && LEFT_OUT (ended_sessions_move))
         return;
-    buf_add (out, prefix, sizeof prefix);
-    buf_add (out, session->id, sizeof session->id);
-    buf_add (out, &session->ack, sizeof session->ack);
-    buf_add (out, &session->count, sizeof session->count);
+    memcpy (request.session + SESSION_ERA_SIZE, session->id, sizeof session->id);
+    s_encode_session (request.session, session->ack, session->count, encoder->out);
     size_t results = 0;
     for (uint32_t at = 0; at < session->count; at++) {
         const session_request_t *done = &session->done[session->first + at];
-        uint32_t size = s_is_within_limits (results, done->size) ? done->size : 0;
-        results += size;
-        buf_add (out, &done->id, sizeof done->id);
-        buf_add (out, &done->seq, sizeof done->seq);
-        buf_add (out, &size, sizeof size);
-        buf_add (out, s_result (done).data, size);
+        bool fits = s_is_within_limits (results, done->size);
+        results += fits ? done->size : 0;
+        s_encode_request (done->id, done->seq, fits ? s_result (done) : bytes_of (NULL, 0), encoder->out);
+        request.id = done->id;
+        if (!fits && encoder->omitted)
+            buf_add (encoder->omitted, &request, sizeof request);
     }
 }
 
 //  A position has the era in its upper half, and the position in that era's table in its lower half.
 uint64_t
-dedup_encode (const dedup_t *self, uint64_t from, uint64_t to, size_t most, buf_t *out)
+dedup_encode (const dedup_t *self, uint64_t from, uint64_t to, size_t most, buf_t *out, buf_t *omitted)
 {
     buf_add (out, &self->floor, sizeof self->floor);
     size_t begin = out->size;
@@ -429,10 +459,29 @@ dedup_encode (const dedup_t *self, uint64_t from, uint64_t to, size_t most, buf_
             if ((to && start + position >= to) || out->size - begin >= most)
                 return start + position;
             position = linear_table_visit (&table->by_id, position, LINEAR_TABLE_END, s_encode,
-                                           &(s_encoder_t) { table->era, out });
+                                           &(s_encoder_t) { table->era, out, omitted });
         }
     }
     return 0;
+}
+
+size_t
+dedup_encode_results (const dedup_t *self, const request_key_t *requests, size_t count, size_t most,
+                      buf_t *out)
+{
+    size_t begin = out->size, at = 0;
+    for (; at < count && !out->failed; at++) {
+        request_done_t done;
+        if (dedup_find (self, &requests[at], &done) != REQUEST_KNOWN)
+            continue;
+        if (out->size == begin)
+            buf_add (out, &self->floor, sizeof self->floor);
+        else if (out->size - begin + done.result.size > most)
+            break;
+        s_encode_session (requests[at].session, 0, 1, out);
+        s_encode_request (requests[at].id, done.seq, done.result, out);
+    }
+    return at;
 }
 
 bool
@@ -458,7 +507,7 @@ dedup_merge (dedup_t *self, bytes_t encoded)
             if (!bytes_take (&encoded, &request.id, 8) || !bytes_take (&encoded, &seq, 8)
                 || !bytes_take (&encoded, &size, 4) || size > encoded.size)
                 return false;
-            if (!dedup_record (self, &request, seq, bytes_of (encoded.data, size)))
+            if (!dedup_record_whole (self, &request, seq, bytes_of (encoded.data, size)))
                 return false;
             encoded = bytes_of (encoded.data + size, encoded.size - size);
         }

@@ -97,7 +97,7 @@ bool
 dedup_record (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result);
 
 //  The same for a result that cannot be read again, such as a popped element. Only SESSION_WHOLE_MAX limits
-//  it, but dedup_encode leaves out what exceeds the usual limits.
+//  it. If the request is known without its result, as a snapshot may leave it, the result is added.
 bool
 dedup_record_whole (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result);
 
@@ -143,8 +143,17 @@ dedup_raise_floor (dedup_t *self, uint32_t era);
 
 //  Encodes sessions for another replica to merge, from position `from` up to `to` (0 for the end), or until
 //  it has added `most` bytes. Returns the next position, or 0 at the end. Positions survive all changes.
+//  A session must fit in one chunk, so results beyond the usual limits are left out. Their requests are
+//  appended to `omitted` as request_key_t, unless that is NULL.
 uint64_t
-dedup_encode (const dedup_t *self, uint64_t from, uint64_t to, size_t most, buf_t *out);
+dedup_encode (const dedup_t *self, uint64_t from, uint64_t to, size_t most, buf_t *out, buf_t *omitted);
+
+//  Encodes the results of such requests for dedup_merge: as many as fit in `most` bytes, but at least one.
+//  It skips those that have been acknowledged. Returns the number of requests that it has dealt with.
+size_t
+dedup_encode_results (const dedup_t *self, const request_key_t *requests, size_t count, size_t most,
+                      buf_t *out);
+
 //  False: malformed (some sessions may be merged), or out of memory.
 bool
 dedup_merge (dedup_t *self, bytes_t encoded);

@@ -12,6 +12,7 @@
 #define S_PIECE_BUCKETS 4096 // Buckets scanned for one piece, if few entries qualify
 #define S_LOCK_PIECES 2      // Pieces of the lock table that are encoded at a time
 #define S_HISTORY_PIECES 2   // Pieces of history that are encoded at a time
+#define S_RESULT_PIECES 4    // Pieces of results that are encoded at a time
 
 void
 snapshot_reader_begin (snapshot_reader_t *self, uint64_t base, size_t most)
@@ -24,6 +25,7 @@ snapshot_reader_end (snapshot_reader_t *self)
 {
     buf_clear (&self->large);
     buf_clear (&self->items);
+    buf_clear (&self->omitted);
     lock_reader_close (&self->locks);
     range_sums_end (&self->ranges);
 }
@@ -334,7 +336,8 @@ s_read_large (snapshot_reader_t *self, buf_t *out, snapshot_reader_piece_t *piec
     *piece = (snapshot_reader_piece_t) {
         .kind = SNAPSHOT_READER_LARGE,
         .flags = (continues ? CHUNK_MORE : 0) | (self->stage == SNAPSHOT_READER_AT_LOCKS ? CHUNK_LOCKS : 0)
-                 | (self->stage == SNAPSHOT_READER_AT_HISTORY ? CHUNK_HISTORY : 0),
+                 | (self->stage == SNAPSHOT_READER_AT_HISTORY ? CHUNK_HISTORY : 0)
+                 | (self->stage == SNAPSHOT_READER_AT_RESULTS ? CHUNK_SESSIONS : 0),
         .begin = self->large_at,
         .end = self->large_at + size
     };
@@ -394,17 +397,31 @@ s_load_history (snapshot_reader_t *self, const storage_t *storage, const partiti
     self->stage = SNAPSHOT_READER_AT_SESSIONS;
 }
 
+//  Returns the position after the sessions that it has appended to out.
+static uint64_t
+s_write_sessions (snapshot_reader_t *self, const storage_t *storage, const partition_t *part,
+                  const snapshot_reader_piece_t *piece, size_t most, buf_t *out)
+{
+    bool has_results = storage_level (storage) >= FEATURE_LARGE_RESULTS && !LEFT_OUT (large_results_move);
+    uint64_t next = dedup_encode (&part->sessions, piece->first, piece->next, most, out,
+                                  has_results ? &self->omitted : NULL);
+    out->failed = out->failed || self->omitted.failed;
+    self->omitted.failed = false;
+    return next;
+}
+
 //  Replication 9, rule 3: sessions come last.
 static void
-s_read_sessions (snapshot_reader_t *self, const partition_t *part, buf_t *out, snapshot_reader_piece_t *piece)
+s_read_sessions (snapshot_reader_t *self, const storage_t *storage, const partition_t *part, buf_t *out,
+                 snapshot_reader_piece_t *piece)
 {
     *piece = (snapshot_reader_piece_t) { .kind = SNAPSHOT_READER_SESSIONS,
                                          .flags = CHUNK_SESSIONS,
                                          .first = self->sessions_at };
     if (LEFT_OUT (sessions_move))
-        dedup_encode (&(dedup_t) { .floor = part->sessions.floor }, 0, 0, 1, out);
+        dedup_encode (&(dedup_t) { .floor = part->sessions.floor }, 0, 0, 1, out, NULL);
     else
-        piece->next = dedup_encode (&part->sessions, piece->first, 0, self->most, out);
+        piece->next = s_write_sessions (self, storage, part, piece, self->most, out);
     if (out->failed)
         return;
     self->sessions_at = piece->next;
@@ -412,10 +429,51 @@ s_read_sessions (snapshot_reader_t *self, const partition_t *part, buf_t *out, s
         self->stage = SNAPSHOT_READER_AT_LAST;
 }
 
+static int
+s_compare_requests (const void *one, const void *other)
+{
+    return memcmp (one, other, sizeof (request_key_t));
+}
+
+//  A piece of sessions that was read again has listed its requests again, and a large result must not be sent
+//  twice. The list is final once the learner has all of those pieces.
+static void
+s_begin_results (snapshot_reader_t *self)
+{
+    request_key_t *requests = (request_key_t *) self->omitted.data;
+    size_t count = self->omitted.size / sizeof *requests, unique = 1;
+    qsort (requests, count, sizeof *requests, s_compare_requests);
+    for (size_t at = 1; at < count; at++)
+        if (s_compare_requests (&requests[at], &requests[unique - 1]) != 0)
+            requests[unique++] = requests[at];
+    self->omitted.size = unique * sizeof *requests;
+    self->stage = SNAPSHOT_READER_AT_RESULTS;
+}
+
+//  A result can be as large as an element, so results are sent through the buffer for large entries too.
+static void
+s_load_results (snapshot_reader_t *self, const partition_t *part)
+{
+    self->large_waits = self->large.size != 0;
+    if (self->large_waits)
+        return;
+    const request_key_t *requests = (const request_key_t *) self->omitted.data;
+    size_t left = self->omitted.size / sizeof *requests - self->omitted_at;
+    size_t done = dedup_encode_results (&part->sessions, requests + self->omitted_at, left,
+                                        S_RESULT_PIECES * self->most, &self->large);
+    if (self->large.failed)
+        return;
+    self->omitted_at += done;
+    if (self->large.size)
+        return;
+    buf_clear (&self->omitted);
+    self->stage = SNAPSHOT_READER_AT_LAST;
+}
+
 static void
 s_write_last (const storage_t *storage, const partition_t *part, buf_t *out)
 {
-    dedup_encode (&(dedup_t) { .floor = part->sessions.floor }, 0, 0, 1, out);
+    dedup_encode (&(dedup_t) { .floor = part->sessions.floor }, 0, 0, 1, out, NULL);
     if (storage_level (storage) >= FEATURE_JOINT_JUMP && !LEFT_OUT (jumps_move))
         jumps_encode (part->jumps, out);
 }
@@ -445,6 +503,10 @@ snapshot_reader_next (snapshot_reader_t *self, storage_t *storage, partition_t *
         s_load_locks (self, part, storage_level (storage), now);
     if (self->stage == SNAPSHOT_READER_AT_HISTORY && self->large_at == self->large.size)
         s_load_history (self, storage, part, now);
+    if (self->stage == SNAPSHOT_READER_AT_LAST && all_there && self->omitted.size)
+        s_begin_results (self);
+    if (self->stage == SNAPSHOT_READER_AT_RESULTS && self->large_at == self->large.size)
+        s_load_results (self, part);
     if (self->large.failed) {
         buf_clear (&self->large);
         out->failed = true;
@@ -452,7 +514,7 @@ snapshot_reader_next (snapshot_reader_t *self, storage_t *storage, partition_t *
     if (!out->failed && out->size == begin && self->large_at < self->large.size)
         s_read_large (self, out, piece);
     else if (!out->failed && out->size == begin && self->stage == SNAPSHOT_READER_AT_SESSIONS)
-        s_read_sessions (self, part, out, piece);
+        s_read_sessions (self, storage, part, out, piece);
     else if (!out->failed && self->stage == SNAPSHOT_READER_AT_LAST && all_there)
         s_read_last (self, storage, part, out, piece);
     piece->bytes = out->size - begin;
@@ -478,7 +540,7 @@ snapshot_reader_again (snapshot_reader_t *self, storage_t *storage, partition_t 
     else if (piece->kind == SNAPSHOT_READER_LARGE)
         buf_add (out, self->large.data + piece->begin, piece->end - piece->begin);
     else if (piece->kind == SNAPSHOT_READER_SESSIONS)
-        dedup_encode (&part->sessions, piece->first, piece->next, SIZE_MAX, out);
+        s_write_sessions (self, storage, part, piece, SIZE_MAX, out);
     else
         s_write_last (storage, part, out);
 }

@@ -30,9 +30,10 @@ typedef struct {
 } snapshot_reader_piece_t;
 
 //  For a learner with a head start it begins AT_SUMS, and waits AT_DIFFERENCES for snapshot_reader_narrow.
+//  If the sessions have left results out, it goes from AT_LAST to AT_RESULTS, and back.
 typedef enum { SNAPSHOT_READER_AT_ENTRIES, SNAPSHOT_READER_AT_LOCKS, SNAPSHOT_READER_AT_HISTORY,
     SNAPSHOT_READER_AT_SESSIONS, SNAPSHOT_READER_AT_LAST, SNAPSHOT_READER_AT_END, SNAPSHOT_READER_AT_SUMS,
-    SNAPSHOT_READER_AT_DIFFERENCES } snapshot_reader_stage_t;
+    SNAPSHOT_READER_AT_DIFFERENCES, SNAPSHOT_READER_AT_RESULTS } snapshot_reader_stage_t;
 
 typedef struct snapshot_reader {
     snapshot_reader_stage_t stage;
@@ -44,7 +45,9 @@ typedef struct snapshot_reader {
     lock_reader_t locks;
     history_chunk_place_t history;
     uint64_t sessions_at;
-    buf_t large; // An entry too large for one piece, some locks or some history; and the bytes already sent
+    buf_t omitted; // The request_key_t of each result that the sessions have left out; and how many are done
+    size_t omitted_at;
+    buf_t large; // An entry too large for one piece, or some locks, history or results; and the bytes sent
     size_t large_at;
     bool large_waits; // The next entry is large too: wait until the learner has this one
     bool tired;       // It scanned many buckets without finding entries to send; continues later

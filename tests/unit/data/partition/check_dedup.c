@@ -133,7 +133,7 @@ TEST (copies_that_merge_in_any_order_are_equal)
             uint64_t from = 0;
             do {
                 buf_reset (&encoded);
-                from = dedup_encode (&one, from, 0, 2000, &encoded);
+                from = dedup_encode (&one, from, 0, 2000, &encoded, NULL);
                 ck_assert (dedup_merge (&other, buf_bytes (&encoded)));
             } while (from);
             ck_assert_uint_eq (dedup_digest (&one), dedup_digest (&other));
@@ -149,7 +149,7 @@ TEST (copies_that_merge_in_any_order_are_equal)
     ck_assert_int_eq (dedup_find (&other, &key, &done), REQUEST_KNOWN);
     //  Truncated bytes are refused, and leave no leak
     buf_reset (&encoded);
-    dedup_encode (&one, 0, 0, 4000, &encoded);
+    dedup_encode (&one, 0, 0, 4000, &encoded, NULL);
     for (size_t size = 0; size < encoded.size; size++) {
         dedup_t third = { .floor = 0 };
         uint8_t *copy = malloc (size + 1);

@@ -42,14 +42,14 @@ TEST (a_million_sessions_are_copied_while_more_arrive)
     uint64_t position = 0;
     do {
         buf_reset (&piece);
-        uint64_t next = dedup_encode (&primary, position, 0, PIECE, &piece);
+        uint64_t next = dedup_encode (&primary, position, 0, PIECE, &piece, NULL);
         for (unsigned count = 0; count < 50; count++, client++) { // The table doubles on the way
             s_write (&primary, s_key (2, client));
             s_write (&learner, s_key (2, client));
         }
         if (client % 200 == 0) { // The piece was lost
             buf_reset (&piece);
-            dedup_encode (&primary, position, next, SIZE_MAX, &piece);
+            dedup_encode (&primary, position, next, SIZE_MAX, &piece, NULL);
         }
         ck_assert (piece.size < PIECE + 2000 && dedup_merge (&learner, buf_bytes (&piece)));
         position = next;
@@ -82,7 +82,7 @@ TEST (ended_sessions_shrink_and_stay_ended_in_a_copy)
         dedup_record (&primary, &key, key.id, bytes_of (NULL, 0));
     }
     ck_assert_uint_lt (primary.bytes, CLIENTS * 52);
-    dedup_encode (&primary, 0, 0, SIZE_MAX, &all);
+    dedup_encode (&primary, 0, 0, SIZE_MAX, &all, NULL);
     ck_assert (dedup_merge (&learner, buf_bytes (&all)));
     for (uint32_t client = 0; client < CLIENTS; client++) {
         s_write (&learner, s_key (1, client)); // An older log entry may follow the snapshot

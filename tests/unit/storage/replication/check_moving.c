@@ -226,6 +226,59 @@ TEST (large_values_travel_in_parts)
     copies_close (&copies);
 }
 
+static request_key_t
+s_request (const copies_t *copies, uint64_t id)
+{
+    request_key_t request = { .id = id };
+    request.session[3] = (uint8_t) copies->view->era;
+    request.session[15] = (uint8_t) (id % 2);
+    return request;
+}
+
+//  One result needs many chunks, and the others exceed the limit of their session only together. Runs 1 and 2
+//  lose messages, and run 3 is at a level whose members would refuse the results.
+TEST_LOOP (results_beyond_the_usual_limits_move_with_their_sessions, 0, 4)
+{
+    enum { COUNT = 100, LARGEST = 5 << 20, OTHERS = 40000 };
+    copies_t copies;
+    s_open (&copies, 0);
+    copies.view->level = _i == 3 ? FEATURE_LARGE_RESULTS - 1 : FEATURE_LARGE_RESULTS;
+    uint8_t *bytes = malloc (LARGEST + COUNT);
+    for (size_t at = 0; at < LARGEST + COUNT; at++)
+        bytes[at] = (uint8_t) (at % 251);
+    s_put (&copies, "map", "key", "value", 0);
+    for (uint64_t id = 1; id <= COUNT; id++) {
+        request_key_t request = s_request (&copies, id);
+        ck_assert (dedup_record_whole (&copies.storage[0]->partitions->sessions, &request, 1,
+                                       bytes_of (bytes + id, id == 1 ? LARGEST : OTHERS)));
+    }
+    s_begin (&copies);
+    for (int step = 0; step < 4000; step++) {
+        if ((_i == 1 || _i == 2) && step < 400 && step % 7 == 2 * _i)
+            copies_lose (&copies);
+        copies_deliver (&copies);
+        copies.now += 5;
+        for (int index = 0; index < 2; index++) {
+            storage_replicate (copies.storage[index], copies.now);
+            storage_flush (copies.storage[index], copies.now);
+        }
+    }
+    s_join (&copies);
+    size_t complete = 0;
+    for (uint64_t id = 1; id <= COUNT; id++) {
+        request_key_t request = s_request (&copies, id);
+        request_done_t done;
+        ck_assert_int_eq (dedup_find (&copies.storage[1]->partitions->sessions, &request, &done),
+                          REQUEST_KNOWN);
+        complete += bytes_equal (done.result, bytes_of (bytes + id, id == 1 ? LARGEST : OTHERS));
+    }
+    ck_assert_uint_eq (complete, _i == 3 ? 2 * (SESSION_RESULTS_MAX / OTHERS) : COUNT);
+    if (_i == 0)
+        ck_assert_uint_lt (copies.streamed_bytes, (LARGEST + COUNT * OTHERS) * 101 / 100);
+    free (bytes);
+    copies_close (&copies);
+}
+
 TEST_LOOP (whatever_its_size_and_whatever_is_lost, 0, 2)
 {
     static const uint64_t sizes[] = { 60, 200, 1000, 5000 };
@@ -588,7 +641,7 @@ TEST (what_is_no_batch_changes_nothing)
                         { 0, 2, 1, 1, 0, 1, buf_bytes (&huge) },
                         { 0, 2, 1, 1, CHUNK_MORE, 1, buf_bytes (&huge) },
                         { 0, 2, 1, 1, CHUNK_SESSIONS, 1, buf_bytes (&huge) },
-                        { 0, 2, 1, 1, CHUNK_SESSIONS | CHUNK_MORE, 1, whole } };
+                        { 0, 2, 1, 1, CHUNK_SESSIONS | CHUNK_MORE | CHUNK_LAST, 1, whole } };
     uint64_t digest = storage_partition_digest (copies.storage[1], 0);
     for (size_t at = 0; at < sizeof bad / sizeof bad[0]; at++) {
         uint64_t before = s_refused (&copies);
