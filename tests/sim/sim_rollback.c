@@ -7,7 +7,6 @@
 
 #include "cluster/view/start_number.h"
 #include "storage/replication/diverged.h"
-#include "storage/replication/replica.h"
 #include "sim_verify.h"
 #include "sim_wraps.h"
 
@@ -38,11 +37,7 @@ rollback_save_diverged (actor_t *actor)
         const part_fork_t *fork = &actor->view->parts[partition].forks[0];
         bool is_losing = wraps_range_start (sim, fork->epoch) > check->base[partition] && fork->alone
                          && fork->last < check->base[partition] + check->last[partition];
-        //  After a forced quorum, a backup that leaves before the jump has the seal beyond the fork.
-        bool has_only_seal = sim->totals.forced_quorums && fork->lost && fork->jumps && !fork->alone
-                             && replica_find (actor->storage, partition)->sequence == fork->last + 1;
-        if (!check->accepted[partition] && !check->cut[partition] && !is_losing && !has_only_seal
-            && !verify_damages (sim))
+        if (!check->accepted[partition] && !check->cut[partition] && !is_losing && !verify_damages (sim))
             sim_fail (sim, "n%" PRIu32 " reports that p%" PRIu32 " has diverged, but nothing was lost",
                       actor->process->slot, partition);
         sim->totals.diverged++;

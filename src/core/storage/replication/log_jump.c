@@ -33,6 +33,16 @@ log_jump_note_fork (partition_t *part, const part_t *row)
                                                    .tenure = replica_log_tenure (part, false) };
 }
 
+//  The empty entry lies beyond the fork that the primary has just reported. If its tenure began before that
+//  fork, a replica that leaves before the jump would take it for a lost write. The old tenure has no entries,
+//  so only its name changes.
+bool
+log_jump_needs_tenure (const partition_t *part, const part_t *row)
+{
+    return row->sealed && !forks_are_open (row->forks) && part->tenure < row->forks[0].epoch
+           && part->sequence == part->tenure_start && !LEFT_OUT (seal_tenure);
+}
+
 //  The empty entry makes the end of the log unique to this tenure. On each disk it also replaces abandoned
 //  entries beyond that end, which would otherwise count as committed after the jump.
 bool

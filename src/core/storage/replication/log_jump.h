@@ -31,6 +31,10 @@ log_jump_to (partition_t *part, uint64_t target, uint32_t tenure);
 void
 log_jump_note_fork (partition_t *part, const part_t *row);
 
+//  True if a primary that keeps its role has to begin a new tenure for the empty entry of step 2.
+bool
+log_jump_needs_tenure (const partition_t *part, const part_t *row);
+
 //  Takes step 2 on a sealed primary. Returns true while the jump is pending.
 bool
 log_jump_tick (storage_t *self, partition_t *part, uint64_t now);

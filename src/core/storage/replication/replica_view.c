@@ -217,7 +217,7 @@ s_become_primary (storage_t *self, partition_t *part, const part_t *row, s_start
         }
         replica_feed_mark_repeats (part, part->sequence);
         log_check_end (part);
-    } else if (!LEFT_OUT (tenure_start))
+    } else if (!log_jump_needs_tenure (part, row) && !LEFT_OUT (tenure_start))
         return true;
     assert (part->tenure == 0 || part->tenure < row->epoch); // I2: no epoch starts two tenures
     assert (part->commit <= part->sequence);                 // I5

@@ -305,6 +305,29 @@ TEST (a_replica_beyond_the_fork_is_rebuilt_only_once_it_is_saved)
     ck_assert_uint_eq (s_copies.states[MOVE_SNAPSHOT], 1);
 }
 
+//  The backup has the empty entry of the seal, either in its tail or committed.
+TEST_LOOP (a_backup_that_leaves_between_a_forced_fork_and_its_jump_has_not_diverged, 0, 2)
+{
+    s_open (VIEW_LEVEL);
+    part_t *row = copies_part (&s_copies);
+    row->primary = 2;
+    row->sealed = true;
+    forks_open (row->forks, (uint32_t) row->epoch + 1);
+    s_next_epoch ();
+    s_sync ();
+    ck_assert_uint_gt (s_copies.asked[PEER_FORK], 0);
+    forks_add (
+        row->forks,
+        (part_fork_t) { .last = s_copies.asked_node, .epoch = (uint32_t) row->epoch + 1, .tenure = 1 });
+    s_next_epoch ();
+    if (_i)
+        s_sync ();
+    ck_assert_uint_eq (storage_partition_state (s_copies.storage[0], 0).last, row->forks[0].last + 1);
+    part_remove (row, 1);
+    s_next_epoch ();
+    ck_assert_uint_eq (diverged_next (s_copies.storage[0]), DIVERGED_NONE);
+}
+
 TEST (a_replica_that_has_only_jumped_beyond_the_fork_has_not_diverged)
 {
     s_open (VIEW_LEVEL);
