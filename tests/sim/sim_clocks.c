@@ -29,6 +29,7 @@ typedef struct {
     int64_t error;      // How far its wall clock is ahead
     int64_t load_error; // The same for the time by which its disk was loaded
     int64_t used_error; // And for the time that its beacon has last published, which runs on the boot clock
+    int64_t bad_error;  // An error beyond the tolerance that has not been judged yet, or 0
     unsigned reloads;
     uint64_t last_write;
     int64_t step_at_stop; // The steps that its disk has recorded; later ones count as downtime
@@ -139,10 +140,12 @@ clocks_turn (process_t *process)
         machine->last_write = s_wall_time (sim);
         machine->step_at_stop = s_clocks.step;
         //  A step reaches the members with the next heartbeats, so their times are not checked then.
-        //  A restarted process shows its view a turn after it has the time, and the view may excuse it.
-        if (!s_clocks.excused && !s_clocks.has_stepped && cluster_view (process->cluster)
-            && (error > S_SLACK_MS || error < -S_SLACK_MS - s_clocks.delay))
-            sim_fail (sim, "n%" PRIu32 " uses a time that is off by %" PRId64 " ms", process->slot, error);
+        if (!s_clocks.has_stepped && (error > S_SLACK_MS || error < -S_SLACK_MS - s_clocks.delay))
+            machine->bad_error = error;
+        //  A restarted process shows its view only after it has the time, and the view may excuse it.
+        if (machine->bad_error && !s_clocks.excused && cluster_view (process->cluster))
+            sim_fail (sim, "n%" PRIu32 " uses a time that is off by %" PRId64 " ms", process->slot,
+                      machine->bad_error);
     }
     return state != CLUSTER_TIME_RELOAD;
 }

@@ -14,6 +14,7 @@ typedef struct {
     port_check_t check;
     alarms_t alarms;
     uint64_t blocked_at[SIM_SLOTS_MAX]; // When the network last stopped an attempt to reach that machine
+    uint64_t down_at[SIM_SLOTS_MAX];    // When an attempt last found no process there
     struct {
         node_id_t node;
         uint64_t at;
@@ -89,6 +90,8 @@ s_dial (void *arg, const member_t *target, uint16_t port)
                        || port == to->self.router_port);
     if (is_blocked)
         member->blocked_at[slot] = sim->now;
+    if (!to)
+        member->down_at[slot] = sim->now;
     event_t *event = event_new (s_on_result, bytes_of (NULL, 0));
     event->process = member->process->index;
     event->to_id = target->id;
@@ -125,7 +128,8 @@ s_announce (void *arg, const member_t *target, const char *setting, const char *
     const process_t *process = process_of (sim, target->id);
     uint64_t blocked_at = member->blocked_at[process->slot];
     //  A member that keeps crashing before a view lists its start is heard, yet its port is often closed.
-    bool is_crashing = member_starts (&process->self) > member_starts (target) + 1;
+    bool is_crashing = member_starts (&process->self) > member_starts (target) + 1
+                       && member->down_at[process->slot] + PORT_CHECK_ATTEMPTS * S_TIMEOUT >= sim->now;
     TRACE (sim, "n%" PRIu32 " finds port %s (%s) of %s %s", member->process->slot, ports, setting,
            target->name, blocked ? "blocked" : "reachable again");
     if (blocked && !is_crashing && (!blocked_at || blocked_at + PORT_CHECK_ATTEMPTS * S_TIMEOUT < sim->now))

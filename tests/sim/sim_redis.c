@@ -186,6 +186,7 @@ s_on_message (redis_client_t *self, bytes_t text)
     if (call->heard_on[index] == self->connection)
         sim_fail (history->sim, "redis, once: the message of call %u (%s) arrives twice", number, call->name);
     call->heard[index] = ++history->tick;
+    call->heard_us[index] = history->sim->now;
     call->heard_on[index] = self->connection;
     s_note_faults (self->side);
     call->is_late[index] = self->side->last_fault_us[call->slot] >= call->sent_us

@@ -61,6 +61,7 @@ typedef struct {
     uint32_t receivers;                // The result of PUBLISH
     uint64_t sent, prepared, answered; // Ticks; `prepared` is that of the first intent with its token
     uint64_t heard[REDIS_SUBSCRIBERS];          // The ticks at which its message arrived
+    uint64_t heard_us[REDIS_SUBSCRIBERS];       // The times at which it did
     uint32_t heard_on[REDIS_SUBSCRIBERS];       // The connections on which it did
     bool is_late[REDIS_SUBSCRIBERS]; // Its member or that of the subscriber had a fault in the meantime
     uint64_t sent_us, answered_us, resumed_us; // `resumed_us` is the end of its member's last pause

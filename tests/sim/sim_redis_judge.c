@@ -278,14 +278,25 @@ s_writes_before (const redis_call_t *first, const redis_call_t *second)
     return false;
 }
 
-//  The later call waits only for the one between, which may have ended with MAYBE and been given up. If its
-//  connection has closed, nobody has seen that reply.
+static bool
+s_writes_between (const redis_call_t *first, const redis_call_t *call, const redis_call_t *second)
+{
+    for (const redis_access_t *access = call->accesses; access < call->accesses + call->count; access++) {
+        const redis_call_t one_key = { .count = 1, .accesses = { *access } };
+        if (s_writes_before (first, &one_key) && s_writes_before (&one_key, second))
+            return true;
+    }
+    return false;
+}
+
+//  The later call waits only for the last one that wrote its key and published, which may have ended with
+//  MAYBE and been given up. If its connection has closed, nobody has seen that reply.
 static bool
 s_has_maybe_between (const redis_history_t *self, const redis_call_t *first, const redis_call_t *second)
 {
     for (const redis_call_t *call = self->calls; call < self->calls + self->calls_count; call++)
         if ((call->outcome == CALL_MAYBE || (call->outcome == CALL_UNANSWERED && !self->sim->plan.faultless))
-            && call->slot == first->slot && s_writes_before (first, call) && s_writes_before (call, second))
+            && call->publishes && call->slot == first->slot && s_writes_between (first, call, second))
             return true;
     return false;
 }
@@ -307,7 +318,8 @@ s_check_message (const redis_history_t *self, const redis_call_t *call, uint32_t
         //  Messages cannot wait indefinitely for a member that has failed, or for an unknown outcome.
         bool may_pass = other->is_late[subscriber] || call->is_late[subscriber]
                         || other->outcome == CALL_MAYBE;
-        bool has_timed_out = other->answered_us >= other->sent_us + PUBLICATION_WAIT_MS * UINT64_C (1000);
+        bool has_timed_out = call->heard_us[subscriber] + S_SLACK_US
+                             >= other->sent_us + PUBLICATION_WAIT_MS * UINT64_C (1000);
         if (s_writes_before (other, call) && !may_pass && !s_has_maybe_between (self, other, call))
             s_fail (self, "rule 4", call, "was heard before the earlier commit of", other);
         else if (other < call && other->connection == call->connection && other->outcome == CALL_SUCCEEDED
@@ -351,16 +363,22 @@ s_is_behind_later_maybe (const redis_history_t *self, const redis_call_t *call)
 }
 
 //  A deadline starts only when the gateway's window has room, which the calls of other connections may fill.
-static bool
-s_met_full_window (const redis_history_t *self, const redis_call_t *call)
+//  Returns the time by which those have left it, or 0 if they did not fill it.
+static uint64_t
+s_window_opens_at (const redis_history_t *self, const redis_call_t *call)
 {
-    uint64_t records = 0, deadline = self->sim->plan.gateway_deadline * 1000;
+    uint64_t records = 0, opens_at = 0, deadline = self->sim->plan.gateway_deadline * 1000;
     for (const redis_call_t *earlier = self->calls; earlier < call; earlier++) {
         bool was_open = earlier->answered ? earlier->answered > call->sent
                                           : earlier->sent_us + deadline > call->sent_us;
-        records += earlier->slot == call->slot && was_open ? earlier->count : 0;
+        if (earlier->slot != call->slot || !was_open)
+            continue;
+        records += earlier->count;
+        //  The end of a call whose connection has closed is unknown.
+        uint64_t ended_at = earlier->answered ? earlier->answered_us : call->answered_us;
+        opens_at = ended_at > opens_at ? ended_at : opens_at;
     }
-    return records >= config_value_at (self->sim, CONFIG_limits_window_records, call->slot);
+    return records >= config_value_at (self->sim, CONFIG_limits_window_records, call->slot) ? opens_at : 0;
 }
 
 static void
@@ -390,7 +408,8 @@ s_check_deadline (const redis_history_t *self, const redis_call_t *call)
     else if (blocker && call->answered_us > first_since + S_SLACK_US)
         s_fail (self, "rule 5", call, "did not fail at once after", blocker);
     else if (is_one_request && call->answered_us > first_since + deadline + S_SLACK_US
-             && s_is_last (self, call) && !s_met_full_window (self, call))
+             && s_is_last (self, call)
+             && call->answered_us > s_window_opens_at (self, call) + deadline + S_SLACK_US)
         s_fail (self, "rule 5", call, "was answered long after its deadline", NULL);
     else if (is_one_request && call->outcome == CALL_TIMEOUT && !follows_timeout
              && !s_is_behind_later_maybe (self, call)

@@ -20,7 +20,10 @@ stalls_check (const process_t *process)
         for (unsigned at = 0; at < part->primary.others_count; at++) {
             const copy_t *copy = &part->copies->others[at];
             //  A backup that declines hides nothing. It stays this long only while no view can be committed.
-            if (copy->stall.stalled >= S_STALL_MS && !follower_state_has_declined (copy->state))
+            bool is_outdated = copy->state == FOLLOWER_STRUGGLING
+                               && copy->declined_at + S_STALL_MS < process_local (process);
+            if (copy->stall.stalled >= S_STALL_MS
+                && (!follower_state_has_declined (copy->state) || is_outdated))
                 sim_fail (process->sim,
                           "a backup of p%" PRIu32 " is stuck: it has acknowledged %" PRIu64
                           " and applied %" PRIu64 " of %" PRIu64,
