@@ -18,7 +18,7 @@
 
 //  Flags of a batch
 #define CHUNK_LAST 1u // Contains the sessions' floor u32, and from format level 6 the log's jumps (jumps.h)
-#define CHUNK_SESSIONS 2u  // Contains sessions (dedup.c); from format level 7 also with CHUNK_MORE
+#define CHUNK_SESSIONS 2u
 #define CHUNK_MORE 4u      // Continued in the next one
 #define CHUNK_LOCKS 8u     // Contains locks (lock_code.c), not entries
 #define CHUNK_SUMS 16u     // Contains sums of ranges (range_sums.h)
@@ -27,6 +27,15 @@
 //  Only in a learner's log on disk
 #define CHUNK_AHEAD 32u   // It learns on top of what it has: its commit u64, the snapshot's base u64
 #define CHUNK_REMOVAL 64u // Contains a removal of ranges (range_sums.h)
+//  From format level 7: contains results that the sessions have left out (dedup.h). It is a pair of flags,
+//  because all eight bits are taken.
+#define CHUNK_RESULTS (CHUNK_SESSIONS | CHUNK_REMOVAL)
+
+static inline bool
+snapshot_chunk_has_results (uint64_t flags)
+{
+    return (flags & ~(uint64_t) CHUNK_MORE) == CHUNK_RESULTS;
+}
 
 #define SNAPSHOT_CHUNK_MAP 0x80000000u
 #define SNAPSHOT_CHUNK_LEFT 0x80000000u

@@ -250,19 +250,6 @@ typedef struct {
     dedup_spare_t *spare; // With one, the request is recorded even if there is no memory for its result
 } s_outcome_t;
 
-//  Adds the result of a request that a snapshot has listed without it. Returns false if out of memory.
-static bool
-s_complete_request (session_table_t *table, session_t *session, session_request_t *known, s_outcome_t done)
-{
-    if (known->size || known->seq != done.seq || session->results + done.result.size > SESSION_WHOLE_MAX)
-        return true;
-    if (!s_keep_result (known, done.result, NULL))
-        return false;
-    session->results += known->size;
-    table->bytes += known->size > SESSION_RESULT_INLINE ? known->size : 0;
-    return true;
-}
-
 //  Returns the session, which may have moved, or NULL if out of memory.
 static session_t *
 s_update_session (session_table_t *table, session_t *session, s_action_t action, const request_key_t *request,
@@ -280,15 +267,13 @@ s_update_session (session_table_t *table, session_t *session, s_action_t action,
     if (action == S_ACKNOWLEDGE || request->id < session->ack)
         return session;
     uint32_t at = s_search (session, request->id) - session->first;
-    if (at < session->count && session->done[session->first + at].id == request->id) {
-        session_request_t *known = &session->done[session->first + at];
-        return action != S_RECORD_WHOLE || s_complete_request (table, session, known, done) ? session : NULL;
-    }
+    if (at < session->count && session->done[session->first + at].id == request->id)
+        return session;
     if (!(session = s_make_room (table, session, 1)))
         return NULL;
     session_request_t added = { .id = request->id, .seq = done.seq };
     bool fits = s_is_within_limits (session->results, done.result.size)
-                || (action == S_RECORD_WHOLE && session->results + done.result.size <= SESSION_WHOLE_MAX);
+                || (action == S_RECORD_WHOLE && session->results < SESSION_WHOLE_MAX);
     if (fits && !s_keep_result (&added, done.result, done.spare) && !done.spare)
         return NULL;
     session_request_t *place = &session->done[session->first + at];
@@ -405,14 +390,6 @@ typedef struct {
 } s_encoder_t;
 
 static void
-s_encode_session (const uint8_t id[SESSION_SIZE], uint64_t ack, uint32_t count, buf_t *out)
-{
-    buf_add (out, id, SESSION_SIZE);
-    buf_add (out, &ack, sizeof ack);
-    buf_add (out, &count, sizeof count);
-}
-
-static void
 s_encode_request (uint64_t id, uint64_t seq, bytes_t result, buf_t *out)
 {
     uint32_t size = (uint32_t) result.size;
@@ -420,6 +397,19 @@ s_encode_request (uint64_t id, uint64_t seq, bytes_t result, buf_t *out)
     buf_add (out, &seq, sizeof seq);
     buf_add (out, &size, sizeof size);
     buf_add (out, result.data, size);
+}
+
+//  Returns false if the request is cut off.
+static bool
+s_decode_request (bytes_t *encoded, uint64_t *id, s_outcome_t *done)
+{
+    uint32_t size;
+    if (!bytes_take (encoded, id, sizeof *id) || !bytes_take (encoded, &done->seq, sizeof done->seq)
+        || !bytes_take (encoded, &size, sizeof size) || size > encoded->size)
+        return false;
+    done->result = bytes_of (encoded->data, size);
+    *encoded = bytes_after (*encoded, size);
+    return true;
 }
 
 static void
@@ -433,7 +423,9 @@ s_encode (void *arg, linear_link_t *link)
     if (session->ack == SESSION_ENDED && LEFT_OUT (ended_sessions_move))
         return;
     memcpy (request.session + SESSION_ERA_SIZE, session->id, sizeof session->id);
-    s_encode_session (request.session, session->ack, session->count, encoder->out);
+    buf_add (encoder->out, request.session, SESSION_SIZE);
+    buf_add (encoder->out, &session->ack, sizeof session->ack);
+    buf_add (encoder->out, &session->count, sizeof session->count);
     size_t results = 0;
     for (uint32_t at = 0; at < session->count; at++) {
         const session_request_t *done = &session->done[session->first + at];
@@ -465,25 +457,6 @@ dedup_encode (const dedup_t *self, uint64_t from, uint64_t to, size_t most, buf_
     return 0;
 }
 
-size_t
-dedup_encode_results (const dedup_t *self, const request_key_t *requests, size_t count, size_t most,
-                      buf_t *out)
-{
-    size_t begin = out->size, at = 0;
-    for (; at < count && !out->failed; at++) {
-        request_done_t done;
-        if (dedup_find (self, &requests[at], &done) != REQUEST_KNOWN)
-            continue;
-        if (out->size == begin)
-            buf_add (out, &self->floor, sizeof self->floor);
-        else if (out->size - begin + done.result.size > most)
-            break;
-        s_encode_session (requests[at].session, 0, 1, out);
-        s_encode_request (requests[at].id, done.seq, done.result, out);
-    }
-    return at;
-}
-
 bool
 dedup_merge (dedup_t *self, bytes_t encoded)
 {
@@ -502,18 +475,87 @@ dedup_merge (dedup_t *self, bytes_t encoded)
         if (!s_update (self, S_ACKNOWLEDGE, &request, (s_outcome_t) { 0 }))
             return false;
         while (count--) {
-            uint64_t seq;
-            uint32_t size;
-            if (!bytes_take (&encoded, &request.id, 8) || !bytes_take (&encoded, &seq, 8)
-                || !bytes_take (&encoded, &size, 4) || size > encoded.size)
+            s_outcome_t done = { 0 };
+            if (!s_decode_request (&encoded, &request.id, &done)
+                || !s_update (self, S_RECORD_WHOLE, &request, done))
                 return false;
-            if (!dedup_record_whole (self, &request, seq, bytes_of (encoded.data, size)))
-                return false;
-            encoded = bytes_of (encoded.data + size, encoded.size - size);
         }
     }
     return true;
 }
+
+//  ------------------------------------------------------------------------------------------------
+//  Format of the results that were left out: (session 16, id u64, seq u64, size u32, result)…
+
+size_t
+dedup_encode_results (const dedup_t *self, const request_key_t *requests, size_t count, size_t most,
+                      buf_t *out)
+{
+    size_t begin = out->size, at = 0;
+    for (; at < count && !out->failed; at++) {
+        request_done_t done;
+        if (dedup_find (self, &requests[at], &done) != REQUEST_KNOWN)
+            continue;
+        if (out->size > begin && out->size - begin + done.result.size > most)
+            break;
+        buf_add (out, requests[at].session, SESSION_SIZE);
+        s_encode_request (requests[at].id, done.seq, done.result, out);
+    }
+    return at;
+}
+
+static bool
+s_decode_result (bytes_t *encoded, request_key_t *request, s_outcome_t *done)
+{
+    return bytes_take (encoded, request->session, SESSION_SIZE)
+           && s_decode_request (encoded, &request->id, done);
+}
+
+bool
+dedup_results_are_sound (bytes_t encoded)
+{
+    request_key_t request;
+    s_outcome_t done;
+    while (encoded.size)
+        if (!s_decode_result (&encoded, &request, &done))
+            return false;
+    return true;
+}
+
+//  Returns false if out of memory.
+static bool
+s_add_result (dedup_t *self, const request_key_t *request, s_outcome_t done)
+{
+    session_table_t *table = s_find_table (self, dedup_era (request->session));
+    session_t *session = table ? session_table_find (table, request->session) : NULL;
+    uint32_t at = session ? s_search (session, request->id) : 0;
+    if (!session || at == session->first + session->count)
+        return true;
+    session_request_t *known = &session->done[at];
+    if (known->id != request->id || known->seq != done.seq || known->size
+        || session->results + done.result.size > SESSION_TOTAL_MAX)
+        return true;
+    if (!s_keep_result (known, done.result, NULL))
+        return false;
+    size_t allocated = known->size > SESSION_RESULT_INLINE ? known->size : 0;
+    session->results += known->size;
+    table->bytes += allocated;
+    self->bytes += allocated;
+    return true;
+}
+
+bool
+dedup_merge_results (dedup_t *self, bytes_t encoded)
+{
+    request_key_t request;
+    s_outcome_t done;
+    while (s_decode_result (&encoded, &request, &done))
+        if (!s_add_result (self, &request, done))
+            return false;
+    return true;
+}
+
+//  ------------------------------------------------------------------------------------------------
 
 static uint64_t
 s_digest (uint32_t era, const session_t *session)

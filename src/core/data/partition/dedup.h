@@ -18,7 +18,8 @@
 #define SESSION_RESULT_INLINE 24       // Results up to this size are always stored
 #define SESSION_RESULT_MAX 65536       // Larger results are not stored
 #define SESSION_RESULTS_MAX (1u << 20) // Of all results of one session
-#define SESSION_WHOLE_MAX (128u << 20) // The same for results that are kept whatever their size
+#define SESSION_WHOLE_MAX (128u << 20) // Until they reach this, some results are kept whatever their size
+#define SESSION_TOTAL_MAX (1280u << 20) // More than that and the largest result together
 
 //  Identifies a request; a retry has the same key.
 typedef struct {
@@ -96,8 +97,8 @@ dedup_has_room (const dedup_t *self, const request_key_t *request, size_t size);
 bool
 dedup_record (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result);
 
-//  The same for a result that cannot be read again, such as a popped element. Only SESSION_WHOLE_MAX limits
-//  it. If the request is known without its result, as a snapshot may leave it, the result is added.
+//  The same for a result that cannot be read again, such as a popped element. It is stored unless the
+//  session's results have already reached SESSION_WHOLE_MAX.
 bool
 dedup_record_whole (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result);
 
@@ -147,16 +148,22 @@ dedup_raise_floor (dedup_t *self, uint32_t era);
 //  appended to `omitted` as request_key_t, unless that is NULL.
 uint64_t
 dedup_encode (const dedup_t *self, uint64_t from, uint64_t to, size_t most, buf_t *out, buf_t *omitted);
-
-//  Encodes the results of such requests for dedup_merge: as many as fit in `most` bytes, but at least one.
-//  It skips those that have been acknowledged. Returns the number of requests that it has dealt with.
-size_t
-dedup_encode_results (const dedup_t *self, const request_key_t *requests, size_t count, size_t most,
-                      buf_t *out);
-
 //  False: malformed (some sessions may be merged), or out of memory.
 bool
 dedup_merge (dedup_t *self, bytes_t encoded);
+
+//  Encodes the results of omitted requests: as many as fit in `most` bytes, but at least one. It skips those
+//  that have been acknowledged. Returns the number of requests that it has dealt with.
+size_t
+dedup_encode_results (const dedup_t *self, const request_key_t *requests, size_t count, size_t most,
+                      buf_t *out);
+bool
+dedup_results_are_sound (bytes_t encoded);
+
+//  Adds such results to the requests that are known without them, and changes nothing else. So the remains of
+//  a damaged chunk can do no harm. Returns false if out of memory.
+bool
+dedup_merge_results (dedup_t *self, bytes_t encoded);
 
 //  Equal for equal content.
 uint64_t

@@ -337,7 +337,7 @@ s_read_large (snapshot_reader_t *self, buf_t *out, snapshot_reader_piece_t *piec
         .kind = SNAPSHOT_READER_LARGE,
         .flags = (continues ? CHUNK_MORE : 0) | (self->stage == SNAPSHOT_READER_AT_LOCKS ? CHUNK_LOCKS : 0)
                  | (self->stage == SNAPSHOT_READER_AT_HISTORY ? CHUNK_HISTORY : 0)
-                 | (self->stage == SNAPSHOT_READER_AT_RESULTS ? CHUNK_SESSIONS : 0),
+                 | (self->stage == SNAPSHOT_READER_AT_RESULTS ? CHUNK_RESULTS : 0),
         .begin = self->large_at,
         .end = self->large_at + size
     };

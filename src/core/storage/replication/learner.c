@@ -494,6 +494,8 @@ s_apply_entries (storage_t *self, partition_t *part, bytes_t entries, uint64_t n
 static bool
 s_is_sound (const receiver_t *receiver, uint64_t flags, bytes_t entries)
 {
+    if (snapshot_chunk_has_results (flags))
+        return !receiver->locks.left;
     if (flags & (CHUNK_SUMS | CHUNK_AHEAD | CHUNK_REMOVAL))
         return false;
     if (flags & CHUNK_LOCKS)
@@ -501,7 +503,7 @@ s_is_sound (const receiver_t *receiver, uint64_t flags, bytes_t entries)
     if (receiver->locks.left) // The pieces of the lock table are consecutive
         return false;
     if (flags & CHUNK_SESSIONS)
-        return !(flags & CHUNK_LAST) || (!receiver->large.size && !(flags & CHUNK_MORE));
+        return !receiver->large.size && !(flags & CHUNK_MORE);
     return flags & S_LARGE || receiver->large.size || snapshot_chunk_is_sound (entries);
 }
 
@@ -511,7 +513,7 @@ s_is_small (const storage_t *self, const receiver_t *receiver, uint64_t flags, b
 {
     uint64_t value_max = accepted_entry_max (self, LEFT_OUT (accepted_chunk));
     if (flags & CHUNK_SESSIONS)
-        return entries.size <= REPLICA_CHUNK_MAX && receiver->large.size <= SESSION_WHOLE_MAX;
+        return entries.size <= REPLICA_CHUNK_MAX && receiver->large.size <= SESSION_TOTAL_MAX;
     bool large = flags & S_LARGE || receiver->large.size;
     return entries.size <= REPLICA_MESSAGE_MAX
            && (!large || receiver->large.size + receiver->locks.rest.size + entries.size <= value_max);
@@ -587,9 +589,11 @@ s_apply_history (storage_t *self, const partition_t *part, bytes_t chunk, uint64
 }
 
 static s_applied_t
-s_apply_sessions (partition_t *part, bytes_t chunk)
+s_apply_results (partition_t *part, bytes_t results)
 {
-    return dedup_merge (&part->sessions, chunk) ? S_TAKEN : S_NO_ROOM;
+    if (!dedup_results_are_sound (results))
+        return S_BROKEN;
+    return dedup_merge_results (&part->sessions, results) ? S_TAKEN : S_NO_ROOM;
 }
 
 //  Collects data split over several chunks, and applies it when complete.
@@ -612,11 +616,12 @@ s_apply_large (storage_t *self, partition_t *part, uint64_t flags, bytes_t entri
     //  The TTLs count from the first chunk, because the rest can take many seconds over a long link.
     bytes_t whole = buf_bytes (large);
     s_applied_t applied = flags & CHUNK_HISTORY              ? s_apply_history (self, part, whole, now)
-                          : flags & CHUNK_SESSIONS           ? s_apply_sessions (part, whole)
+                          : flags & CHUNK_SESSIONS           ? s_apply_results (part, whole)
                           : !snapshot_chunk_is_sound (whole) ? S_BROKEN
                           : s_apply_entries (self, part, whole, receiver->large_at) ? S_TAKEN
                                                                                     : S_NO_ROOM;
-    if (applied == S_BROKEN)
+    //  The last chunk of results may be sent again, and must then find the earlier ones.
+    if (applied == S_BROKEN || (applied == S_NO_ROOM && flags & CHUNK_SESSIONS))
         large->size = before;
     else
         buf_clear (large);
@@ -629,7 +634,7 @@ s_apply_last (partition_t *part, bytes_t chunk)
     size_t floor_size = sizeof part->sessions.floor;
     if (chunk.size < floor_size || !jumps_decode (part->jumps, bytes_after (chunk, floor_size)))
         return S_BROKEN;
-    return s_apply_sessions (part, bytes_of (chunk.data, floor_size));
+    return dedup_merge (&part->sessions, bytes_of (chunk.data, floor_size)) ? S_TAKEN : S_NO_ROOM;
 }
 
 static s_applied_t
@@ -637,12 +642,14 @@ s_apply_sound (storage_t *self, partition_t *part, uint64_t flags, bytes_t entri
 {
     if (flags == (CHUNK_SESSIONS | CHUNK_LAST))
         return s_apply_last (part, entries);
+    if (snapshot_chunk_has_results (flags))
+        return s_apply_large (self, part, flags, entries, now);
+    if (flags & CHUNK_SESSIONS)
+        return dedup_merge (&part->sessions, entries) ? S_TAKEN : S_NO_ROOM;
     if (flags & CHUNK_LOCKS)
         return s_apply_locks (self, part, entries, !(flags & CHUNK_MORE), now);
     if (flags & S_LARGE || part->following->receiver->large.size)
         return s_apply_large (self, part, flags, entries, now);
-    if (flags & CHUNK_SESSIONS)
-        return s_apply_sessions (part, entries);
     return s_apply_entries (self, part, entries, now) ? S_TAKEN : S_NO_ROOM;
 }
 

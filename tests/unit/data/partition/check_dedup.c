@@ -114,6 +114,54 @@ TEST (a_result_that_is_too_large_is_not_kept)
     dedup_clear (&sessions);
 }
 
+TEST (one_whole_result_may_exceed_the_limit_of_its_session)
+{
+    dedup_t sessions = { .floor = 0 };
+    uint8_t *bytes = calloc (SESSION_WHOLE_MAX + 1, 1);
+    const size_t sizes[] = { SESSION_WHOLE_MAX + 1, 100 }, stored[] = { SESSION_WHOLE_MAX + 1, 0 };
+    for (uint64_t at = 0; at < 2; at++) {
+        request_key_t key = s_key (1, 1, at + 1, 0);
+        request_done_t done;
+        ck_assert (dedup_record_whole (&sessions, &key, at + 1, bytes_of (bytes, sizes[at])));
+        ck_assert_int_eq (dedup_find (&sessions, &key, &done), REQUEST_KNOWN);
+        ck_assert_uint_eq (done.result.size, stored[at]);
+    }
+    free (bytes);
+    dedup_clear (&sessions);
+}
+
+//  After a hole in a log, the end of a large element can arrive where the beginning of a result should be.
+TEST (omitted_results_only_complete_their_own_requests)
+{
+    static uint8_t element[SESSION_RESULT_MAX + 1];
+    dedup_t one = { .floor = 0 }, other = { .floor = 0 };
+    buf_t sessions = BUF_INIT, omitted = BUF_INIT, results = BUF_INIT;
+    request_key_t key = s_key (1, 1, 1, 0);
+    request_done_t done;
+    memset (element, 'x', sizeof element / 2);
+    ck_assert (dedup_record_whole (&one, &key, 7, bytes_of (element, sizeof element)));
+    dedup_encode (&one, 0, 0, SIZE_MAX, &sessions, &omitted);
+    ck_assert_uint_eq (omitted.size, sizeof key);
+    ck_assert_uint_eq (dedup_encode_results (&one, (request_key_t *) omitted.data, 1, 1, &results), 1);
+    ck_assert (dedup_merge (&other, buf_bytes (&sessions)));
+    size_t bytes = other.bytes;
+    for (size_t lost = 1; lost < results.size; lost += lost < 100 ? 1 : 97)
+        ck_assert (dedup_merge_results (&other, bytes_after (buf_bytes (&results), lost)));
+    ck_assert (other.bytes == bytes && dedup_digest (&other) == dedup_digest (&one));
+    ck_assert (!dedup_results_are_sound (bytes_of (results.data, results.size - 1)));
+    for (int round = 0; round < 2; round++) {
+        ck_assert (dedup_merge_results (&other, buf_bytes (&results)));
+        ck_assert_uint_eq (other.bytes, bytes + sizeof element);
+    }
+    ck_assert_int_eq (dedup_find (&other, &key, &done), REQUEST_KNOWN);
+    ck_assert (bytes_equal (done.result, bytes_of (element, sizeof element)));
+    buf_clear (&sessions);
+    buf_clear (&omitted);
+    buf_clear (&results);
+    dedup_clear (&one);
+    dedup_clear (&other);
+}
+
 TEST (copies_that_merge_in_any_order_are_equal)
 {
     uint64_t dice = 7;

@@ -641,7 +641,9 @@ TEST (what_is_no_batch_changes_nothing)
                         { 0, 2, 1, 1, 0, 1, buf_bytes (&huge) },
                         { 0, 2, 1, 1, CHUNK_MORE, 1, buf_bytes (&huge) },
                         { 0, 2, 1, 1, CHUNK_SESSIONS, 1, buf_bytes (&huge) },
-                        { 0, 2, 1, 1, CHUNK_SESSIONS | CHUNK_MORE | CHUNK_LAST, 1, whole } };
+                        { 0, 2, 1, 1, CHUNK_SESSIONS | CHUNK_MORE, 1, whole },
+                        { 0, 2, 1, 1, CHUNK_RESULTS, 1, whole },
+                        { 0, 2, 1, 1, CHUNK_RESULTS | CHUNK_LAST, 1, whole } };
     uint64_t digest = storage_partition_digest (copies.storage[1], 0);
     for (size_t at = 0; at < sizeof bad / sizeof bad[0]; at++) {
         uint64_t before = s_refused (&copies);
