@@ -190,6 +190,8 @@ budgets_process (budgets_t *self, uint64_t resident, uint64_t now)
         //  Slightly less than the interval that counts
         if (resident < self->process - self->process / S_SLACK)
             self->state = PRESSURE_NONE;
+        else if (self->state == PRESSURE_OVER) // A full cache stays this close to the limit for good
+            self->state = PRESSURE_FULL;
     } else {
         uint64_t excess = resident - self->process, most = used / S_SLACK;
         bytes->target = excess < used ? used - excess : 1;

@@ -349,7 +349,7 @@ TEST (what_the_process_takes_makes_the_limit_smaller)
     ck_assert_uint_eq (atomic_load (&bytes->limit), limit);
     ck_assert_int_eq (budgets_process (s_budgets, 120 * MB, 2200), PRESSURE_OVER);
     ck_assert_uint_le (account_capacity (&account), 40 * MB); // Although the limit has not fallen yet
-    ck_assert_int_eq (budgets_process (s_budgets, 99 * MB, 2300), PRESSURE_OVER); // Not yet
+    ck_assert_int_eq (budgets_process (s_budgets, 99 * MB, 2300), PRESSURE_FULL);
     ck_assert_int_eq (budgets_process (s_budgets, 50 * MB, 2400), PRESSURE_NONE);
     ck_assert_uint_eq (account_capacity (&account), account_limit (&account));
     account_close (&account);
