@@ -12,7 +12,9 @@ import socket
 import subprocess
 import tempfile
 
-from cluster import BUILD, check, main, wait
+import zmq
+
+from cluster import BUILD, check, main, wait, zgp
 
 
 class Server:
@@ -64,6 +66,14 @@ class Server:
             return int(link.makefile().read().split()[4])
 
 
+def answers_large_requests(server):
+    with zmq.Context() as context, zgp.Peer(context, server.words["client"], 30) as peer:
+        reply = peer.ask("PUT", "default", b"large", bytes(2_000_000))
+        check(reply.status == zgp.NOMEM, "a large write above memory.process gets %r" % (reply,))
+        replies = peer.batch([("DEL", "default", b"%0200d" % number) for number in range(4000)])
+        check({reply.status for reply in replies} <= {zgp.OK, zgp.NOTFOUND}, "a large deletion is refused")
+
+
 def limits(server):
     check(not server.fits("a", 3), "the first limit holds")
     check(server.reload("memory\n    limit = 8MiB\n") == {"memory.limit": "applied"}, "the outcome")
@@ -80,6 +90,7 @@ def limits(server):
     server.reload("memory\n    process = 1MiB\n")
     wait("memory.process is enforced", lambda: "memory.process exceeded" in server.log(), 30)
     check("memory.process is only 1048576 bytes" in server.log(), "the log warns of an implausible value")
+    answers_large_requests(server)
     server.write("memory\n    limit = 512\n")
     done = server.tool("reload")
     check(done.returncode == 0 and "memory.limit is only 512 bytes" in done.stderr and server.maxmemory() == 512,

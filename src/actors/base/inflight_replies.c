@@ -32,7 +32,7 @@ struct inflight_replies {
 
 //  Static, because messages may outlive their node. Its atomic operations order the writing and the freeing
 //  of a message's data, also for tools that do not see into libzmq
-static waiting_t s_waiting = { 0, UINT64_MAX };
+static waiting_t s_waiting = { .most = UINT64_MAX };
 
 waiting_t *
 inflight_replies_waiting (void)

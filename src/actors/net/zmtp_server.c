@@ -373,15 +373,11 @@ s_has_room (const zmtp_server_t *self, uint64_t bytes)
            <= (self->config.yields ? most / 2 : most);
 }
 
-//  A member's frame may overshoot the limit, which could otherwise be too low for it forever. All other large
-//  frames are refused meanwhile.
 static bool
 s_may_buffer (const zmtp_server_t *self, const conn_t *conn, uint64_t bytes)
 {
-    const waiting_t *waiting = self->config.waiting;
-    return s_has_room (self, bytes)
-           || (conn->is_member
-               && atomic_load (&waiting->bytes) - conn->counted < atomic_load (&waiting->most));
+    waiting_input_t input = { .held = conn->counted, .wanted = bytes, .is_member = conn->is_member };
+    return s_has_room (self, bytes) || waiting_admits_input (self->config.waiting, input);
 }
 
 static void
@@ -850,7 +846,11 @@ zmtp_server_refuses (zmtp_server_t *self, bytes_t route)
     if (atomic_load_explicit (&self->config.waiting->bytes, memory_order_relaxed) <= most - most / S_RESERVE)
         return false;
     const conn_t *conn = s_find (self, route);
-    return conn && (conn->is_member ? conn->blocked : conn->counted); // See s_may_buffer
+    //  A request that waiting_admits_input has let in must not be refused for its own size.
+    return conn
+           && (conn->is_member ? conn->blocked
+               : most          ? conn->counted
+                               : conn->blocked || conn->has_sliced);
 }
 
 static void

@@ -9,6 +9,7 @@
 #include "actors/base/inflight_replies.h"
 
 #define S_LOOK_MS 100
+#define S_INPUT_BYTES (UINT64_C (16) << 20) // Room for a few clients' windows, or for a large value
 
 //  Resident memory of the process; 0: unknown.
 static uint64_t
@@ -40,12 +41,21 @@ s_log (const pressure_watch_t *self, uint64_t resident)
             pairs);
 }
 
+static void
+s_limit_clients (const pressure_watch_t *self, bool is_over)
+{
+    waiting_t *waiting = inflight_replies_waiting ();
+    uint64_t input = self->waiting < S_INPUT_BYTES ? self->waiting : S_INPUT_BYTES;
+    atomic_store (&waiting->most_for_input, is_over ? input : 0);
+    atomic_store (&waiting->most, is_over ? 0 : self->waiting);
+}
+
 uint64_t
 pressure_turn (pressure_watch_t *self, uint64_t now)
 {
     if (!self->budgets || !budgets_bounded (self->budgets)) {
         if (self->state != PRESSURE_NONE) // A reload has removed the limit
-            atomic_store (&inflight_replies_waiting ()->most, self->waiting);
+            s_limit_clients (self, false);
         self->state = PRESSURE_NONE;
         return UINT64_MAX;
     }
@@ -57,7 +67,7 @@ pressure_turn (pressure_watch_t *self, uint64_t now)
     if (!resident || (self->state = budgets_process (self->budgets, resident, now)) == before)
         return S_LOOK_MS;
     *self->full += before == PRESSURE_NONE;
-    atomic_store (&inflight_replies_waiting ()->most, self->state == PRESSURE_OVER ? 0 : self->waiting);
+    s_limit_clients (self, self->state == PRESSURE_OVER);
     s_log (self, resident);
     return S_LOOK_MS;
 }

@@ -262,3 +262,17 @@ backpressure_next (const backpressure_t *self)
 {
     return self->waiting ? S_RETRY_MS : self->routes ? 1000 : UINT64_MAX;
 }
+
+//  A member's frame may overshoot the limit, which could otherwise be too low for it forever. So may a frame
+//  that already has its buffer, which may itself have taken the process over memory.process. All other large
+//  frames are refused meanwhile.
+bool
+waiting_admits_input (const waiting_t *self, waiting_input_t input)
+{
+    uint64_t all = atomic_load (&self->bytes), others = all - input.held;
+    uint64_t most_for_input = atomic_load (&self->most_for_input);
+    if (input.is_member && others < atomic_load (&self->most))
+        return true;
+    bool may_overshoot = input.is_member || input.held >= input.wanted;
+    return may_overshoot ? others < most_for_input : all + input.wanted <= most_for_input;
+}

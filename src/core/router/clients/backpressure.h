@@ -20,7 +20,21 @@ typedef struct backpressure backpressure_t;
 typedef struct {
     _Atomic uint64_t bytes;
     _Atomic uint64_t most; // Above it, clients with queued replies are refused and lose further replies
+    //  Large requests are still read up to this total while memory.process has set `most` to 0, so that they
+    //  can be refused with a reason, or remove data. Otherwise it is 0.
+    _Atomic uint64_t most_for_input;
 } waiting_t;
+
+//  A connection that is about to read more of a large frame.
+typedef struct {
+    uint64_t held; // Its part of waiting_t.bytes
+    uint64_t wanted;
+    bool is_member;
+} waiting_input_t;
+
+//  True if the connection may go on although that would exceed `most`.
+bool
+waiting_admits_input (const waiting_t *self, waiting_input_t input);
 
 typedef struct {
     waiting_t *waiting; // NULL: no common limit

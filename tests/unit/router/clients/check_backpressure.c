@@ -151,3 +151,19 @@ TEST (there_are_so_many_slow_clients_and_no_more)
     ck_assert_uint_eq (backpressure_waiting (s_flow), 3);
     ck_assert_uint_eq (s_stats.dropped, 1);
 }
+
+TEST (above_the_process_limit_only_a_little_input_and_begun_frames_are_read)
+{
+    waiting_t waiting = { .bytes = 4, .most = 0, .most_for_input = 16 };
+    ck_assert (waiting_admits_input (&waiting, (waiting_input_t) { .wanted = 12 }));
+    ck_assert (!waiting_admits_input (&waiting, (waiting_input_t) { .wanted = 13 }));
+    ck_assert (waiting_admits_input (&waiting, (waiting_input_t) { .wanted = 40, .is_member = true }));
+    waiting.bytes = 44;
+    ck_assert (waiting_admits_input (&waiting, (waiting_input_t) { .held = 40, .wanted = 30 }));
+    ck_assert (!waiting_admits_input (&waiting, (waiting_input_t) { .wanted = 1, .is_member = true }));
+    //  Without that pressure, only members may overshoot the limit.
+    waiting.most = 50;
+    waiting.most_for_input = 0;
+    ck_assert (!waiting_admits_input (&waiting, (waiting_input_t) { .held = 40, .wanted = 30 }));
+    ck_assert (waiting_admits_input (&waiting, (waiting_input_t) { .wanted = 30, .is_member = true }));
+}
