@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "sim.h"
+#include "protocol/slot.h"
 #include "protocol/status.h"
 #include "sim_intents.h"
 #include "storage/maps/map.h"
@@ -40,11 +41,13 @@ typedef struct {
     bool reads;
     bool shares, locks; // With --shared, its first request acquires a lock
     int64_t token;
-    bool is_strict;          // All members knew of min_sync 2 when the present request began
-    s_state_t state, next;   // Before and after the present write
-    bool in_doubt;           // The session has expired, so the next read has to tell which of the two holds
-    uint8_t expected[S_IDS]; // The status of each write, plus 1
-    bool done;               // It has read its keys after the faults
+    bool is_strict;           // All members knew of min_sync 2 when the present request began
+    s_state_t state, next;    // Before and after the present write
+    bool in_doubt;            // The session has expired, so a read has to tell which of the two holds
+    bool ends_doubt;          // The present read is late enough for that
+    uint64_t commits[S_KEYS]; // What the partition of each key had committed when the doubt began
+    uint8_t expected[S_IDS];  // The status of each write, plus 1
+    bool done;                // It has read its keys after the faults
 } s_client_t;
 
 struct transact_side {
@@ -158,6 +161,25 @@ s_key (const s_client_t *self, uint32_t at, char text[32])
     return bytes_str (text);
 }
 
+static uint64_t
+s_committed (const sim_t *sim, const s_client_t *self, uint32_t at)
+{
+    char text[32];
+    uint32_t partition = slot_partition (slot_of_key (s_key (self, at, text)), sim->plan.partitions);
+    return sim->check.base[partition] + sim->check.last[partition];
+}
+
+//  An unanswered write may survive in the log of a former primary. If that member takes over again before
+//  its successor has committed anything, the write takes effect after reads that did not see it.
+static bool
+s_has_committed_since_doubt (const sim_t *sim, const s_client_t *self)
+{
+    for (uint32_t at = 0; at < S_KEYS; at++)
+        if (s_committed (sim, self, at) == self->commits[at])
+            return false;
+    return true;
+}
+
 //  Reads the client's field of the shared hash, or increments it.
 static void
 s_add_count (const s_client_t *self, op_t op, buf_t *tree)
@@ -253,6 +275,7 @@ s_begin (sim_t *sim, s_client_t *self)
     s_declare_min_sync (sim);
     self->is_strict = s_is_strict_everywhere (sim);
     self->id++;
+    self->ends_doubt = self->in_doubt && s_has_committed_since_doubt (sim, self);
     self->reads = !sim->is_working || self->in_doubt || chance_of (chance, self->shares ? 0.15 : 0.4);
     self->locks = self->shares && !self->reads && self->id == 1;
     self->shares = self->shares && (self->locks || self->token);
@@ -329,12 +352,13 @@ s_shows (const reply_t *outcome, s_state_t state)
 static void
 s_on_read (sim_t *sim, s_client_t *self, const reply_t *reply)
 {
-    if (self->in_doubt && s_shows (reply, self->next))
+    bool took_effect = self->in_doubt && s_shows (reply, self->next);
+    if (took_effect)
         self->state = self->next;
     if (!s_shows (reply, self->state))
         sim_fail (sim, "transact: client %" PRIu32 " does not read what its request %" PRIu64 " wrote",
                   self->index, self->state.id);
-    self->in_doubt = false;
+    self->in_doubt = self->in_doubt && !took_effect && !self->ends_doubt;
     buf_reset (&self->body);
 }
 
@@ -349,6 +373,8 @@ static void
 s_on_written (sim_t *sim, s_client_t *self, const reply_t *reply, bool present)
 {
     if (reply->status == ZGRID_SESSION_EXPIRED || (reply->status == ZGRID_STALE_REQUEST && !present)) {
+        for (uint32_t at = 0; present && at < S_KEYS; at++)
+            self->commits[at] = s_committed (sim, self, at);
         self->in_doubt = self->in_doubt || present;
         self->has_session = self->has_session && !present;
     } else if (reply->status + 1 != self->expected[reply->id])
