@@ -294,12 +294,14 @@ s_find_obstacle (const draft_t *draft, node_id_t id, s_delay_t delay)
 }
 
 //  Some members are slow only under load, and look healthy while they are quarantined. Each relapse therefore
-//  doubles the time for which a member stays out.
+//  doubles the time for which a member stays out. It is no relapse if the member was called back early
+//  because the cluster needed it, or a single fault could soon keep it out for the maximum.
 static void
 s_hold (const cluster_t *self, slowness_t *slowness)
 {
     bool relapse = slowness->held_until && self->now < slowness->held_until + S_HOLD_MAX_MS;
-    uint64_t hold = relapse ? 2 * slowness->hold : S_HOLD_MS;
+    bool was_called_back = self->now < slowness->held_until;
+    uint64_t hold = was_called_back ? slowness->hold : relapse ? 2 * slowness->hold : S_HOLD_MS;
     slowness->hold = hold < S_HOLD_MAX_MS ? hold : S_HOLD_MAX_MS;
     slowness->held_until = self->now + slowness->hold;
 }
