@@ -40,12 +40,12 @@ typedef struct {
     uint64_t resend_at;
     bool reads;
     bool shares, locks; // With --shared, its first request acquires a lock
+    bool is_strict;     // All members knew of min_sync 2 when the present request began
     int64_t token;
-    bool is_strict;           // All members knew of min_sync 2 when the present request began
     s_state_t state, next;    // Before and after the present write
+    uint64_t commits[S_KEYS]; // What the partition of each key had committed when the doubt began
     bool in_doubt;            // The session has expired, so a read has to tell which of the two holds
     bool ends_doubt;          // The present read is late enough for that
-    uint64_t commits[S_KEYS]; // What the partition of each key had committed when the doubt began
     uint8_t expected[S_IDS];  // The status of each write, plus 1
     bool done;                // It has read its keys after the faults
 } s_client_t;
