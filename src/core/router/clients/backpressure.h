@@ -32,7 +32,7 @@ typedef struct {
     bool is_member;
 } waiting_input_t;
 
-//  True if the connection may go on although that would exceed `most`.
+//  True if the connection may continue although that would exceed `most`.
 bool
 waiting_admits_input (const waiting_t *self, waiting_input_t input);
 

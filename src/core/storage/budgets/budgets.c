@@ -190,7 +190,7 @@ budgets_process (budgets_t *self, uint64_t resident, uint64_t now)
         //  Slightly less than the interval that counts
         if (resident < self->process - self->process / S_SLACK)
             self->state = PRESSURE_NONE;
-        else if (self->state == PRESSURE_OVER) // A full cache stays this close to the limit for good
+        else if (self->state == PRESSURE_OVER) // A full cache always stays this close to the limit
             self->state = PRESSURE_FULL;
     } else {
         uint64_t excess = resident - self->process, most = used / S_SLACK;
