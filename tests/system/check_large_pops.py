@@ -89,7 +89,43 @@ def replicated():
         expect_elements(site, pops, "after loading a checkpoint")
 
 
+def backlog():
+    """Beyond 128 MiB of unacknowledged results, a member that is short of memory refuses pops instead of forgetting them."""
+    element = os.urandom(45_000_000)
+    for limit, accepted in ((0, 4), ("256MiB", 3)):
+        with Site(1, sets={"node.peer": "", "memory.limit": limit}) as site:
+            site.nodes["n1"].start().ready()
+            session = send(site, [["HELLO"]])[0]["session"]
+            with zgp.Peer(site.context, site.living[0].endpoint, 60) as peer:
+                def pop(number, ack=0):
+                    peer.next_id = number - 1
+                    return peer.ask("UPDATE", "default", KEY, ["LPOP"], {"session": session, "ack": ack})
+
+                for number in range(1, 5):
+                    send(site, [["UPDATE", "default", KEY, ["RPUSH", element]]])
+                    status = pop(number).status
+                    check(status == (zgp.OK if number <= accepted else zgp.BUSY), "pop %d has status %d" % (number, status))
+                check(all(pop(number).value == element for number in range(1, accepted + 1)), "a resent pop has no element")
+                check(pop(4, ack=2).value == element, "the last pop has no element after an ack")
+
+
+def transaction():
+    """The changes and the replies of a transaction may each reach limits.value_max, and one log entry holds both."""
+    element, other = os.urandom(3_500_000), os.urandom(3_500_000)
+    with SecuredSite(sets={"limits.value_max": "4MiB"}) as site:
+        site.serve()
+        send(site, [["UPDATE", "default", KEY, ["RPUSH", element]]])
+        records = [[1, "UPDATE", "default", KEY, ["LPOP"]], [2, "PUT", "default", b"{%s}other" % KEY, other]]
+        request = [["EXEC", "default", KEY, [[], records], {"session": send(site, [["HELLO"]])[0]["session"]}]]
+        first = send(site, request)
+        check(first[0][0][2] == element, "the transaction did not return its element")
+        site.primary(KEY).kill()
+        check(send(site, request) == first, "a resent transaction did not return its element after a failover")
+
+
 def scenario():
+    backlog()
+    transaction()
     standalone()
     replicated()
 

@@ -34,7 +34,10 @@ typedef enum {
     //  Who sends it
     TRAIT_OPERATOR = 1 << 20, // It is documented for operators
     TRAIT_INTERNAL = 1 << 21, // Only members send it
-    TRAIT_AUDITED = 1 << 22   // It is written to the audit log
+    TRAIT_AUDITED = 1 << 22,  // It is written to the audit log
+
+    //  What its session keeps
+    TRAIT_POPS = 1 << 23 // It runs other operations, so its reply can hold the only copy of a popped element
 } op_trait_t;
 
 #define TRAITS_IN_EXEC (TRAIT_ENTRY | TRAIT_GUARD | TRAIT_STEP)

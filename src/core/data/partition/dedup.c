@@ -123,6 +123,7 @@ request_verdict_t
 dedup_find (const dedup_t *self, const request_key_t *request, request_done_t *done)
 {
     done->has_room = false;
+    done->stored = 0;
     if (dedup_era (request->session) < self->floor)
         return REQUEST_EXPIRED;
     const session_t *session = s_find (self, request->session);
@@ -139,10 +140,24 @@ dedup_find (const dedup_t *self, const request_key_t *request, request_done_t *d
     if (request->id < session->ack)
         return REQUEST_STALE;
     done->has_room = session->first + session->count < session_capacity (session->order);
+    done->stored = session->results;
     if (session->count < SESSION_WINDOW)
         return REQUEST_NEW;
     uint32_t acknowledged = s_search (session, request->ack) - session->first;
     return session->count - acknowledged >= SESSION_WINDOW ? REQUEST_FULL : REQUEST_NEW;
+}
+
+dedup_backlog_t
+dedup_backlog (const dedup_t *self, const request_key_t *request)
+{
+    const session_t *session = s_find (self, request->session);
+    if (!session)
+        return (dedup_backlog_t) { 0, false };
+    uint32_t unacknowledged = s_search (session, request->ack);
+    dedup_backlog_t backlog = { session->results, s_search (session, request->id) > unacknowledged };
+    for (uint32_t at = session->first; at < unacknowledged; at++)
+        backlog.bytes -= session->done[at].size;
+    return backlog;
 }
 
 //  Makes room for more requests. Returns the session, which may have moved, or NULL if out of memory.
@@ -273,7 +288,7 @@ s_update_session (session_table_t *table, session_t *session, s_action_t action,
         return NULL;
     session_request_t added = { .id = request->id, .seq = done.seq };
     bool fits = s_is_within_limits (session->results, done.result.size)
-                || (action == S_RECORD_WHOLE && session->results < SESSION_WHOLE_MAX);
+                || (action == S_RECORD_WHOLE && session->results + done.result.size <= SESSION_TOTAL_MAX);
     if (fits && !s_keep_result (&added, done.result, done.spare) && !done.spare)
         return NULL;
     session_request_t *place = &session->done[session->first + at];

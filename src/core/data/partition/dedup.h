@@ -18,8 +18,7 @@
 #define SESSION_RESULT_INLINE 24       // Results up to this size are always stored
 #define SESSION_RESULT_MAX 65536       // Larger results are not stored
 #define SESSION_RESULTS_MAX (1u << 20) // Of all results of one session
-#define SESSION_WHOLE_MAX (128u << 20) // Until they reach this, some results are kept whatever their size
-#define SESSION_TOTAL_MAX (1280u << 20) // More than that and the largest result together
+#define SESSION_TOTAL_MAX (3840u << 20) // Including whole results, so that the sum fits in 32 bits
 
 //  Identifies a request; a retry has the same key.
 typedef struct {
@@ -72,12 +71,22 @@ typedef enum {
 typedef struct {
     uint64_t seq; // Of its log entry
     bytes_t result;
-    bool has_room; // For REQUEST_NEW: dedup_reserve is not needed
+    bool has_room;   // For REQUEST_NEW: dedup_reserve is not needed
+    uint32_t stored; // For REQUEST_NEW: the size of the session's results, before this request's ack
 } request_done_t;
 
 //  Looks up a request. Requests acknowledged by this one no longer count against the limits.
 request_verdict_t
 dedup_find (const dedup_t *self, const request_key_t *request, request_done_t *done);
+
+//  The results that a session keeps even after a request's ack has been applied.
+typedef struct {
+    uint64_t bytes;
+    bool has_earlier; // Some of them belong to requests with lower IDs
+} dedup_backlog_t;
+
+dedup_backlog_t
+dedup_backlog (const dedup_t *self, const request_key_t *request);
 
 //  Reserves memory, so that recording this request needs more only for its result. False: out of memory.
 bool
@@ -97,8 +106,8 @@ dedup_has_room (const dedup_t *self, const request_key_t *request, size_t size);
 bool
 dedup_record (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result);
 
-//  The same for a result that cannot be read again, such as a popped element. It is stored unless the
-//  session's results have already reached SESSION_WHOLE_MAX.
+//  The same for a result that cannot be read again, such as a popped element. It is stored whatever its
+//  size. A primary refuses such requests before a session can exceed SESSION_TOTAL_MAX.
 bool
 dedup_record_whole (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result);
 

@@ -4,14 +4,16 @@
 
 #include "data/collections/collection.h"
 #include "data/partition/intent.h"
+#include "protocol/size_ceilings.h"
 #include "storage/commit/replicated_log.h"
 #include "limits_impl.h"
 #include "storage_limits.h"
 
-#define S_ERAS_AHEAD 64        // No primary's view lags this far, and such a session might never expire
-#define S_ALWAYS_ADMITTED 1024 // A partition with fewer sessions is not the reason why memory is full
-#define S_OVERDRAFT 16         // Sessions may exceed the memory limit by one part in this many
-#define S_SESSION_BYTES 100    // About what a new session takes
+#define S_ERAS_AHEAD 64          // No primary's view lags this far, and such a session might never expire
+#define S_ALWAYS_ADMITTED 1024   // A partition with fewer sessions is not the reason why memory is full
+#define S_OVERDRAFT 16           // Sessions may exceed the memory limit by one part in this many
+#define S_SESSION_BYTES 100      // About what a new session takes
+#define S_BACKLOG_MAX (1u << 30) // The bytes of results that a session may hold while memory is plentiful
 
 //  A partition raises its floor only if it has sessions to drop, so the view has to be checked as well.
 bool
@@ -59,6 +61,31 @@ sessions_admit (const op_context_t *call)
         return true;
     storage_alarm_full (call->storage, S_SESSION_BYTES, call->moment.now);
     return false;
+}
+
+static bool
+s_keeps_whole_result (const request_t *request)
+{
+    if (!op_has_trait (request->op, TRAIT_COLLECTION))
+        return op_has_trait (request->op, TRAIT_POPS);
+    const collection_command_t *command = collection_command_of (request->value);
+    return command && command->access & ACCESS_REVEALS;
+}
+
+bool
+sessions_admit_result (const op_context_t *call)
+{
+    if (!s_keeps_whole_result (call->request))
+        return true;
+    const dedup_backlog_t backlog = dedup_backlog (&call->partition->sessions, &call->request_key);
+    //  A client cannot acknowledge later requests before this one is answered, so refusing it would deadlock.
+    if (!backlog.has_earlier)
+        return backlog.bytes + entry_size_max (KEY_CEILING, VALUE_CEILING) <= SESSION_TOTAL_MAX;
+    if (backlog.bytes < SESSIONS_BACKLOG_MIN)
+        return true;
+    //  One session must leave at least half of the free memory to the others.
+    return backlog.bytes < S_BACKLOG_MAX
+           && metadata_excess (call->storage, limits_bytes_left (call->storage), backlog.bytes) == 0;
 }
 
 //  Returns false if the partition cannot take a log entry now.

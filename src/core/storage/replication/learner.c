@@ -513,7 +513,7 @@ s_is_small (const storage_t *self, const receiver_t *receiver, uint64_t flags, b
 {
     uint64_t value_max = accepted_entry_max (self, LEFT_OUT (accepted_chunk));
     if (flags & CHUNK_SESSIONS)
-        return entries.size <= REPLICA_CHUNK_MAX && receiver->large.size <= SESSION_TOTAL_MAX;
+        return entries.size <= REPLICA_CHUNK_MAX && receiver->large.size <= accepted_entry_max (self, false);
     bool large = flags & S_LARGE || receiver->large.size;
     return entries.size <= REPLICA_MESSAGE_MAX
            && (!large || receiver->large.size + receiver->locks.rest.size + entries.size <= value_max);

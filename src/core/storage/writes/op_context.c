@@ -218,6 +218,8 @@ s_is_new (op_context_t *call)
             if (!sessions_admit (call) && !election_is_announcement (call))
                 return s_full (call,
                                "memory is too full for another session; reuse clients or raise memory.limit");
+            if (done.stored >= SESSIONS_BACKLOG_MIN && !sessions_admit_result (call))
+                return s_full (call, "the session has too many bytes of unacknowledged results; send `ack`");
             if ((done.has_room || dedup_reserve (&part->sessions, &call->request_key))
                 && dedup_spare_reserve (&call->storage->spare_result, SESSION_RESULT_MAX))
                 return true;
@@ -606,6 +608,15 @@ s_status_only (const op_context_t *call, uint8_t room[SESSION_RESULT_INLINE])
     return buf_bytes (&result);
 }
 
+bool
+call_can_log_result (const op_context_t *call, size_t size)
+{
+    size_t logged = call->open ? oplog_bytes (&call->partition->log)->size - call->entry_at : 0;
+    bool has_ceiling = storage_level (call->storage) >= FEATURE_ACCEPTED_SIZES;
+    return logged + size
+           <= (has_ceiling ? VALUE_CEILING : accepted_value_max (call->storage)) + S_ENTRY_SLACK;
+}
+
 //  Replication 5, rule 3: failed conditions are recorded as well, or a late duplicate might succeed.
 static void
 s_record (op_context_t *call)
@@ -626,9 +637,7 @@ s_record (op_context_t *call)
         part->sequence++;
     bytes_t result = bytes_of (call->out->data + call->out_at, call->out->size - call->out_at);
     buf_t *log = oplog_bytes (&part->log);
-    bool whole = call->keeps_result
-                 && (call->open ? log->size - call->entry_at : 0) + result.size
-                        <= accepted_value_max (call->storage) + S_ENTRY_SLACK;
+    bool whole = call->keeps_result && call_can_log_result (call, result.size);
     bool fits = (whole || result.size <= SESSION_RESULT_MAX) && !call->forgets_result;
     if ((call->grouped || whole) && call->open && fits
         && oplog_extend (&part->log, LOG_ENTRY_SESSION_HEAD + result.size))

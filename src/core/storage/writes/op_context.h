@@ -24,6 +24,9 @@ call_put (op_context_t *call, const call_value_t *value, uint64_t deadline, uint
 //  Like call_remove, but changes only the nodes in `draft`, which may be NULL.
 bool
 call_erase (op_context_t *call, tree_draft_t *draft, uint64_t *version_p);
+//  True if replicas accept the call's log entry together with a result of this size.
+bool
+call_can_log_result (const op_context_t *call, size_t size);
 //  The version that the next change gets, unless an eviction comes first.
 uint64_t
 call_next_version (const op_context_t *call);

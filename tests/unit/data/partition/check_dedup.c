@@ -114,19 +114,26 @@ TEST (a_result_that_is_too_large_is_not_kept)
     dedup_clear (&sessions);
 }
 
-TEST (one_whole_result_may_exceed_the_limit_of_its_session)
+TEST (the_backlog_of_a_request_leaves_out_what_it_acknowledges)
 {
+    static const uint8_t bytes[SESSION_RESULTS_MAX];
     dedup_t sessions = { .floor = 0 };
-    uint8_t *bytes = calloc (SESSION_WHOLE_MAX + 1, 1);
-    const size_t sizes[] = { SESSION_WHOLE_MAX + 1, 100 }, stored[] = { SESSION_WHOLE_MAX + 1, 0 };
-    for (uint64_t at = 0; at < 2; at++) {
-        request_key_t key = s_key (1, 1, at + 1, 0);
-        request_done_t done;
-        ck_assert (dedup_record_whole (&sessions, &key, at + 1, bytes_of (bytes, sizes[at])));
-        ck_assert_int_eq (dedup_find (&sessions, &key, &done), REQUEST_KNOWN);
-        ck_assert_uint_eq (done.result.size, stored[at]);
+    for (uint64_t id = 2; id <= 6; id += 2) {
+        request_key_t key = s_key (1, 1, id, 0);
+        ck_assert (dedup_record_whole (&sessions, &key, id, bytes_of (bytes, sizeof bytes)));
     }
-    free (bytes);
+    const struct {
+        uint64_t id, ack, results;
+        bool has_earlier;
+    } cases[] = {
+        { 7, 0, 3, true }, { 7, 3, 2, true }, { 7, 7, 0, false }, { 3, 3, 2, false }, { 1, 0, 3, false }
+    };
+    for (size_t at = 0; at < sizeof cases / sizeof *cases; at++) {
+        request_key_t key = s_key (1, 1, cases[at].id, cases[at].ack);
+        dedup_backlog_t backlog = dedup_backlog (&sessions, &key);
+        ck_assert_uint_eq (backlog.bytes, cases[at].results * sizeof bytes);
+        ck_assert (backlog.has_earlier == cases[at].has_earlier);
+    }
     dedup_clear (&sessions);
 }
 
