@@ -118,7 +118,7 @@ libzgrid_core_la_SOURCES += \
     src/core/redis/notifications/event_dedup.c src/core/redis/notifications/keyspace_event.c \
     src/core/redis/notifications/subscriptions.c \
     src/core/redis/protocol/command.c src/core/redis/protocol/confinement.c src/core/redis/protocol/resp_parser.c \
-    src/core/redis/protocol/resp_writer.c src/core/redis/protocol/script_text.c \
+    src/core/redis/protocol/resp_error.c src/core/redis/protocol/resp_writer.c src/core/redis/protocol/script_text.c \
     src/core/redis/scripting/batch_format.c src/core/redis/scripting/batch_primary.c \
     src/core/redis/scripting/batch_sender.c src/core/redis/scripting/commit_size.c src/core/redis/scripting/evaluation.c \
     src/core/redis/scripting/executor.c src/core/redis/scripting/job_offer.c src/core/redis/scripting/listing.c \

@@ -336,6 +336,7 @@ CORE_TESTS += tests/unit/redis/check_prefix_table
 CORE_TESTS += tests/unit/redis/check_redis_batch
 CORE_TESTS += tests/unit/redis/check_redis_connection
 CORE_TESTS += tests/unit/redis/check_refusals
+CORE_TESTS += tests/unit/redis/check_resp_error
 CORE_TESTS += tests/unit/redis/check_resp_parser
 CORE_TESTS += tests/unit/redis/check_resp_writer
 CORE_TESTS += tests/unit/redis/check_route

@@ -1,6 +1,7 @@
 //  source_field_ttls: finds the hashes whose fields have TTLs. Redis counts them, but can name them
 //  only through HPTTL, which needs the names of the fields.
 //  SPDX-License-Identifier: MPL-2.0
+#include "redis/protocol/resp_error.h"
 #include "source.h"
 
 #define PAGE_KEYS "200"
@@ -29,9 +30,9 @@ s_receive_array (resp_client_t *client, const char *command, int64_t *count)
     resp_token_t token;
     if (!resp_client_next (client, &token))
         return false;
-    bytes_t text = token.text;
     *count = token.type == TOKEN_ARRAY ? token.number : 0;
-    return token.type == TOKEN_ARRAY || (token.type == TOKEN_ERROR && bytes_strip_prefix (&text, "WRONGTYPE"))
+    return token.type == TOKEN_ARRAY
+           || (token.type == TOKEN_ERROR && resp_error_of (token.text) == RESP_ERROR_WRONGTYPE)
            || resp_client_reject (client, command, &token);
 }
 

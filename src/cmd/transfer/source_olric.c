@@ -7,6 +7,7 @@
 
 #include "host/clocks.h"
 #include "cmd/transfer/copy/source_format.h"
+#include "redis/protocol/resp_error.h"
 #include "source.h"
 
 typedef struct {
@@ -153,8 +154,7 @@ s_receive_entry (resp_client_t *client, bytes_t key, const source_sink_t *sink, 
     uint64_t unix_ms;
     if (!resp_client_next (client, &token))
         return false;
-    bytes_t text = token.text;
-    if (token.type == TOKEN_ERROR && bytes_strip_prefix (&text, "KEYNOTFOUND"))
+    if (token.type == TOKEN_ERROR && resp_error_of (token.text) == RESP_ERROR_KEYNOTFOUND)
         return sink->entry (sink->arg, &entry, NULL);
     if (token.type != TOKEN_STRING || !source_olric_entry (token.text, &entry.value, &unix_ms))
         return resp_client_reject (client, "DM.GET", &token);

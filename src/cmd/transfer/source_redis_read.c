@@ -6,6 +6,7 @@
 #include "host/clocks.h"
 #include "cmd/transfer/copy/source_format.h"
 #include "protocol/wire.h"
+#include "redis/protocol/resp_error.h"
 #include "source.h"
 
 #define PTTL_NONE (-1)
@@ -93,8 +94,7 @@ s_postpone (s_reader_t *self, copy_batch_t *list, bytes_t key)
 static bool
 s_is_wrong_type (const resp_token_t *token)
 {
-    bytes_t text = token->text;
-    return token->type == TOKEN_ERROR && bytes_strip_prefix (&text, "WRONGTYPE");
+    return token->type == TOKEN_ERROR && resp_error_of (token->text) == RESP_ERROR_WRONGTYPE;
 }
 
 static bool
@@ -177,8 +177,8 @@ s_receive (void *arg, const char *command, copy_reply_t *reply)
     if (token.type != TOKEN_ERROR)
         return true;
     reply->status = ZGRID_NOTFOUND;
-    return s_is_wrong_type (&token) || bytes_is (token.text, "ERR no such key")
-           || bytes_strip_prefix (&token.text, "NOGROUP ")
+    const resp_error_t error = resp_error_of (token.text);
+    return error == RESP_ERROR_WRONGTYPE || error == RESP_ERROR_NO_SUCH_KEY || error == RESP_ERROR_NOGROUP
            || resp_client_reject (self->client, command, &token);
 }
 

@@ -5,6 +5,7 @@
 #include <zgrid_error.h>
 
 #include "base/text/text.h"
+#include "redis/protocol/resp_error.h"
 
 bytes_t
 source_info_field (bytes_t info, const char *name)
@@ -79,32 +80,34 @@ source_error_status (bytes_t reply, const char **advice)
     static const char resharding[] = "the cluster is resharding or failing over; try again when it is stable";
     static const char busy[] = "the server cannot serve reads yet; try again when it can";
     static const struct {
-        const char *prefix;
+        resp_error_t error;
         int status;
         const char *advice;
     } errors[] = {
-        { "NOAUTH", ZGRID_DENIED,
+        { RESP_ERROR_NOAUTH, ZGRID_DENIED,
           "it requires a password; put one in the URL, as in //USER:PASSWORD@HOST or //:PASSWORD@HOST, "
           "or set ZGRID_IMPORT_PASSWORD" },
-        { "NOPERM", ZGRID_DENIED,
+        { RESP_ERROR_NOPERM, ZGRID_DENIED,
           "the user lacks a permission; grant it ~* +@read +@connection +info +cluster|slots, and for "
           "--follow also &__redis__:invalidate +subscribe" },
-        { "DENIED", ZGRID_DENIED, "it is in protected mode; set a password, or run the import on its host" },
-        { "MOVED ", ZGRID_UNAVAILABLE, resharding },
-        { "ASK ", ZGRID_UNAVAILABLE, resharding },
-        { "TRYAGAIN", ZGRID_UNAVAILABLE, resharding },
-        { "CLUSTERDOWN", ZGRID_UNAVAILABLE, resharding },
-        { "LOADING", ZGRID_UNAVAILABLE, busy },
-        { "BUSY", ZGRID_UNAVAILABLE, busy },
-        { "MASTERDOWN", ZGRID_UNAVAILABLE, busy },
-        { "ERR max number of clients", ZGRID_UNAVAILABLE, busy },
-        { "ERR DB index", ZGRID_MALFORMED, "check the database number in the URL" },
-        { "ERR unknown", ZGRID_BADOP,
+        { RESP_ERROR_DENIED, ZGRID_DENIED,
+          "it is in protected mode; set a password, or run the import on its host" },
+        { RESP_ERROR_MOVED, ZGRID_UNAVAILABLE, resharding },
+        { RESP_ERROR_ASK, ZGRID_UNAVAILABLE, resharding },
+        { RESP_ERROR_TRYAGAIN, ZGRID_UNAVAILABLE, resharding },
+        { RESP_ERROR_CLUSTERDOWN, ZGRID_UNAVAILABLE, resharding },
+        { RESP_ERROR_LOADING, ZGRID_UNAVAILABLE, busy },
+        { RESP_ERROR_BUSY, ZGRID_UNAVAILABLE, busy },
+        { RESP_ERROR_MASTERDOWN, ZGRID_UNAVAILABLE, busy },
+        { RESP_ERROR_TOO_MANY_CLIENTS, ZGRID_UNAVAILABLE, busy },
+        { RESP_ERROR_BAD_DATABASE, ZGRID_MALFORMED, "check the database number in the URL" },
+        { RESP_ERROR_UNKNOWN_COMMAND, ZGRID_BADOP,
           "the server lacks this command; use redis:// for Redis and Valkey (--follow needs Redis 6 or "
           "later), and olric:// for Olric 0.5 or later" },
     };
+    const resp_error_t error = resp_error_of (reply);
     for (size_t at = 0; at < sizeof errors / sizeof *errors; at++)
-        if (bytes_strip_prefix (&reply, errors[at].prefix)) {
+        if (errors[at].error == error) {
             *advice = errors[at].advice;
             return errors[at].status;
         }

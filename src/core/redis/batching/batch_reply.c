@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "base/mem.h"
+#include "redis/protocol/resp_error.h"
 #include "redis/transactions/transaction.h"
 
 #define S_COMMANDS_MIN 16 // The limit of a connection never falls below this
@@ -150,15 +151,15 @@ static uint32_t
 s_answer (redis_batch_t *self, const redis_request_t *request)
 {
     redis_connection_t *connection = request->connection;
-    bytes_t reply = buf_bytes (&request->reply), rest = reply;
+    bytes_t reply = buf_bytes (&request->reply);
     if (self->result.count)
         return s_answer_from_primary (self, connection);
     if (reply.size == 0)
         return 0;
     if (!request->timing.has_failed)
         return s_answer_merged (self, connection, reply);
-    if (bytes_strip_prefix (&rest, "-MAYBE") || bytes_strip_prefix (&rest, "-TIMEOUT")
-        || connection->state >= CONNECTION_CLOSING)
+    const resp_error_t error = resp_error_of_reply (reply);
+    if (error == RESP_ERROR_MAYBE || error == RESP_ERROR_TIMEOUT || connection->state >= CONNECTION_CLOSING)
         return s_fail_all (self, connection, reply);
     gateway_counters (connection->gateway)->errors--;
     return 0;

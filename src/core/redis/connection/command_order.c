@@ -12,6 +12,7 @@
 #include "gateway_impl.h"
 #include "commits.h"
 #include "request_impl.h"
+#include "redis/protocol/resp_error.h"
 #include "storage/budgets/budgets.h"
 #include "upstream.h"
 #include "protocol/slot.h"
@@ -604,7 +605,7 @@ void
 order_note_refusal (redis_request_t *request, const char *error)
 {
     redis_connection_t *connection = request->connection;
-    if (bytes_has_prefix (bytes_str (error), "MISCONF"))
+    if (resp_error_of (bytes_str (error)) == RESP_ERROR_MISCONF)
         request->gateway->disk_fault_until = request->gateway->context.moment.now + S_DISK_FAULT_MS;
     if (!connection || request->in_multi || connection->batching.current || LEFT_OUT (order_refusals))
         return;

@@ -10,6 +10,7 @@
 #include "acl.h"
 #include "connection_impl.h"
 #include "gateway_impl.h"
+#include "redis/protocol/resp_error.h"
 #include "request_impl.h"
 #include "upstream.h"
 #include "isolation.h"
@@ -424,22 +425,16 @@ s_fail (redis_request_t *request, refusal_t reason)
     request_done (request);
 }
 
-static bool
-s_has_code (const char *error, const char *code)
-{
-    return strncmp (error, code, strlen (code)) == 0;
-}
-
 //  A real Sentinel never sends these errors, nor does a server without cluster support send CLUSTERDOWN. Some
 //  clients give up on them, but all of them try another member after a broken connection.
 static bool
-s_must_disconnect (const redis_request_t *request, const char *error)
+s_must_disconnect (const redis_request_t *request, resp_error_t error)
 {
     const gateway_t *gateway = request->gateway;
-    if (s_has_code (error, "LOADING "))
+    if (error == RESP_ERROR_LOADING)
         return request->connection->is_sentinel;
     return gateway_hides_cluster (gateway) && (gateway->context.isolated || gateway->context.lacks_lease)
-           && s_has_code (error, "CLUSTERDOWN ");
+           && error == RESP_ERROR_CLUSTERDOWN;
 }
 
 //  The client gets no replies to its later commands, so it could not tell that they had run without this one.
@@ -454,7 +449,7 @@ bool
 request_fail_with (redis_request_t *request, refusal_t reason, const char *text)
 {
     info_count_errors (&request->gateway->error_codes, text, 1);
-    if (s_must_disconnect (request, text))
+    if (s_must_disconnect (request, resp_error_of (bytes_str (text))))
         s_close_after (request, CONNECTION_DEAD);
     else
         resp_write_error (request_writer (request), text);

@@ -13,6 +13,7 @@
 #include "redis/connection/gateway_access.h"
 #include "redis/gateway/gateway.h"
 #include "redis/connection/request_impl.h"
+#include "redis/protocol/resp_error.h"
 #include "storage/operations/script_clock.h"
 
 #define S_KEEP (256U << 10)   // Buffer size that is kept between runs
@@ -139,8 +140,8 @@ static bool
 s_spoils_run (const executor_t *self, const redis_request_t *request, bytes_t reply, uint32_t changes_before)
 {
     return reply.data[0] == '-'
-           && (in_place_changes (self->in_place) != changes_before || bytes_strip_prefix (&reply, "-OOM")
-               || request_exceeds_value_max (request));
+           && (in_place_changes (self->in_place) != changes_before
+               || resp_error_of_reply (reply) == RESP_ERROR_OOM || request_exceeds_value_max (request));
 }
 
 static bool

@@ -5,6 +5,7 @@
 #include <zgrid_error.h>
 
 #include "base/mem.h"
+#include "redis/protocol/resp_error.h"
 #include "redis/protocol/resp_writer.h"
 #include "protocol/security/users.h"
 
@@ -159,7 +160,7 @@ s_run_command (script_runner_t *self, const script_job_t *job, script_step_t *st
     bytes_t reply;
     rehearsal_speak (self->rehearsal, job->protocol);
     if (!rehearsal_call (self->rehearsal, step->args, step->count, &reply)
-        || (reply.size > 4 && memcmp (reply.data, "-OOM", 4) == 0))
+        || resp_error_of_reply (reply) == RESP_ERROR_OOM)
         return SCRIPT_LEFT;
     buf_add (&step->reply, reply.data, reply.size);
     return SCRIPT_ENDED;
