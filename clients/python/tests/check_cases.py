@@ -5,6 +5,7 @@ SPDX-License-Identifier: MPL-2.0
 import json
 import os
 import random
+import ssl
 import sys
 import unittest
 
@@ -14,7 +15,9 @@ import msgpack  # noqa: E402
 import zgrid  # noqa: E402
 from zgrid import _core, _near, _ordering, _plans, _queues, _runtime, _transactions, _url, _watches, _wire, codecs  # noqa: E402
 from zgrid._identity import Identity  # noqa: E402
-from zgrid._topics import Topics  # noqa: E402
+from zgrid._network import describe  # noqa: E402
+from zgrid._safety import Safety  # noqa: E402
+from zgrid._topics import Attempts, Topics  # noqa: E402
 
 READY = (b"\xff" + bytes(7) + b"\x01\x7f\x03\x00NULL").ljust(64, b"\0") + b"\x04\x06\x05READY"
 #  Each scenario also runs with a clock and request IDs that start just below 2^31 and 2^32.
@@ -147,7 +150,7 @@ class Player:
         elif "open" in step:
             machine.receive(machine.links[step["open"]], READY, self.now)
         elif "close" in step:
-            machine.closed(machine.links[step["close"]], "it has ended", self.now)
+            machine.closed(machine.links[step["close"]], _wire.Cause("it has ended"), self.now)
         elif "progress" in step:
             assert step["progress"] in self.asked_for_progress, where
             context = b"relaying" if step.get("relaying") else b"progress"
@@ -201,7 +204,7 @@ def departed_members():
     topics.connect(0, 1)
     topics.receive(READY, 0)
     for member in range(1500):
-        machine.closed(machine.link("tcp://m%d:3320" % member), "refused", 0)
+        machine.closed(machine.link("tcp://m%d:3320" % member), _wire.Cause("refused"), 0)
         machine.trim()
         topics.receive(b"\x01\x06cnews\0" + _wire.frame(_wire.SIGNATURE + msgpack.packb([member, b"news", 1, b""])), 0)
     assert not machine.links and not machine.search.causes
@@ -228,6 +231,55 @@ def renamed_cluster():
         identity.verify({"cluster": cluster, "cluster_name": name})
         identity.learn({"cluster": cluster, "cluster_name": name})
     assert identity.name == "sales"
+
+
+def error_command(text: str) -> bytes:
+    return bytes((4, 7 + len(text))) + b"\x05ERROR" + bytes((len(text),)) + text.encode()
+
+
+def peer_text_decides_nothing() -> None:
+    """A server that ends an open connection can send any text, including the client's own messages."""
+    for text in _wire.REFUSED, "wrong cluster", "the TLS handshake failed", "out of local resources":
+        machine, request = _core.Machine(["tcp://a:3320"]), _core.Request(("PING",))
+        request.background = True
+        machine.receive(machine.link("tcp://a:3320"), READY + error_command(text), 0)
+        meta = {"error": "cannot reach a zgrid server (tcp://a:3320: %s)" % text}
+        assert not machine.search.denied() and machine.search.explain(request, False) == (zgrid.errors.UNAVAILABLE, meta), text
+
+
+def refused_login() -> None:
+    machine = _core.Machine(["tcp://a:3320"])
+    link = machine.link("tcp://a:3320")
+    link.frames = _wire.Frames(user=("app", "secret"))
+    machine.receive(link, link.frames.begin()[:64] + error_command("400"), 0)
+    assert machine.search.denied()
+
+
+def subscriber_causes() -> None:
+    for kind, wanted in (_wire.CauseKind.OTHER, zgrid.Unavailable), (_wire.CauseKind.WRONG_CLUSTER, zgrid.ClusterMismatch):
+        attempts = Attempts(0, Safety(), [], Identity())
+        attempts.failed("tcp://a:3320", _wire.Broken("handshake rejected: wrong cluster", kind))
+        with unittest.TestCase().assertRaises(wanted) as raised:
+            attempts.left()
+        assert type(raised.exception) is wanted
+
+
+def tls_causes() -> None:
+    mismatch = ssl.SSLCertVerificationError(ssl.SSL_ERROR_SSL, "the certificate is not valid for 'GEOFF'")
+    assert describe(mismatch).kind is _wire.CauseKind.HANDSHAKE_FAILED
+    stopped = ssl.SSLError(ssl.SSL_ERROR_SSL, "any wording")
+    stopped.reason = "UNEXPECTED_EOF_WHILE_READING"
+    assert describe(stopped) == _wire.Cause("any wording")
+
+
+def older_refusals() -> None:
+    """Only the member's own text counts, although the error message also quotes the key."""
+    for text, wanted in (("KEEP cannot use the option nx", _plans.OlderRefusal.NO_KEEP_NX_IN_0_6),
+                         ("the required option delay is not supported by this server", _plans.OlderRefusal.NO_DELAY_IN_0_3),
+                         ("the value is missing", None)):
+        request = _core.Request(("KEEP", "m", b"option nx"))
+        request.reply = 1, zgrid.errors.MALFORMED, None, 0, {"error": text}
+        assert _plans.older_refusal(request) is wanted, text
 
 
 def streams(case):
@@ -391,6 +443,7 @@ def main():
     tests += [(lambda case=case: transactions(case)) for case in cases["transactions"] + cases["queue_transactions"]]
     tests += [near, departed_members] + [(lambda seed=seed: random_rejections(cases["scenarios"][0], seed)) for seed in range(30)]
     tests += [renamed_cluster, lambda: reused_storage_address(cases["scenarios"][0])]
+    tests += [peer_text_decides_nothing, refused_login, subscriber_causes, tls_causes, older_refusals]
     failed = 0
     for test in tests:
         try:

@@ -20,7 +20,7 @@ from ._requests import (BODY, CONNECTING, DONE, FLYING, IDLE, LATER, NEVER, OPEN
 from ._safety import Safety
 from ._search import Search
 from ._sessions import Heads, SessionUse
-from ._wire import ASK_FOR_PROGRESS, SIGNATURE, Broken, Frames, frame, packer, unpacker
+from ._wire import ASK_FOR_PROGRESS, SIGNATURE, Broken, Cause, Frames, frame, packer, unpacker
 
 RELEASE_TIME = 0.5  # Seconds that closing still has for releasing locks if other requests use up its timeout
 CONNECT_MIN = 5.0   # A connection attempt gets the timeout, but at least this long
@@ -214,7 +214,7 @@ class Machine:
         for link in links:
             if link.state != IDLE or link.queue:
                 self.closes.append(link)
-                self._drop(link, "interrupted")
+                self._drop(link, Cause("interrupted"))
         self.connects = []
         if self.gate:
             for request in self.gate.unanswered():
@@ -263,16 +263,16 @@ class Machine:
         except Broken as fault:
             self.unpacker, self.fed = unpacker(), 0
             self.closes.append(link)
-            self._drop(link, str(fault))
+            self._drop(link, fault.cause)
         except (ValueError, TypeError, LookupError, OverflowError) as fault:
             self.unpacker, self.fed = unpacker(), 0
             self.closes.append(link)
-            self._drop(link, "malformed reply: %r" % fault)
+            self._drop(link, Cause("malformed reply: %r" % fault))
             return
         if link.queue:
             self._stir(link)
 
-    def closed(self, link: Link, why: str, now: float) -> None:
+    def closed(self, link: Link, why: Cause, now: float) -> None:
         """The connection has ended, or could not be made."""
         self.now = now
         self._drop(link, why)
@@ -614,7 +614,7 @@ class Machine:
     # ---------------------------------------------------------------------------------------------
     # Other attempts
 
-    def _drop(self, link: Link, why: str) -> None:
+    def _drop(self, link: Link, why: Cause) -> None:
         """Everything that it was to do is done by others."""
         was_open, link.state = link.state == OPEN, IDLE
         link.out, link.progress_at, link.carried_at = [], -NEVER, -NEVER
@@ -785,7 +785,7 @@ class Machine:
         limit = link.since + max(self.timeout, CONNECT_MIN)
         if limit <= self.now:
             self.closes.append(link)
-            self._drop(link, "not responding")
+            self._drop(link, Cause("not responding"))
         elif link.since + SILENCE > self.now:
             self.look_at = min(self.look_at, link.since + SILENCE)
         else:
@@ -997,4 +997,4 @@ class Machine:
         for link in list(self.links.values()):
             if link is not router and link.state != IDLE:
                 self.closes.append(link)
-                self._drop(link, "belongs to another cluster")
+                self._drop(link, Cause("belongs to another cluster"))

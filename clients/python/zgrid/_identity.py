@@ -6,9 +6,7 @@ import logging
 from typing import Any, Dict, Optional, Sequence
 
 from . import errors as E
-from ._wire import SIGNATURE, Broken, Frames, User, frame, packer, unpacker
-
-WRONG_CLUSTER = "wrong cluster"
+from ._wire import SIGNATURE, Broken, CauseKind, Frames, User, frame, packer, unpacker
 
 
 class Identity:
@@ -31,11 +29,11 @@ class Identity:
             return
         if hello["cluster"] == self.id:
             return  # The cluster was renamed, or this member has not been upgraded yet.
-        text = "%s: expected %s, but the server belongs to %s" % (WRONG_CLUSTER, _describe(self.name), _describe(name))
+        text = "wrong cluster: expected %s, but the server belongs to %s" % (_describe(self.name), _describe(name))
         if self.id and text != self.logged:  # Workers and candidates wait through outages, so they see no error.
             self.logged = text
             logging.getLogger("zgrid").warning("%s", text)
-        raise Broken(text)
+        raise Broken(text, CauseKind.WRONG_CLUSTER)
 
     def verify_reply(self, reply: Sequence[Any]) -> None:
         if reply[1] != E.OK:

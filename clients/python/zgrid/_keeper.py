@@ -245,7 +245,7 @@ class Keeper(Background, Work):
         """Records a failed write, and returns its error as the program should see it."""
         error = flight.error()
         self.in_doubt |= may_have_run(flight)
-        if error.status == E.BADOP or (self.if_free and P.rejects_keep_if_free(error)):
+        if error.status == E.BADOP or (self.if_free and P.older_refusal(flight.request) is P.OlderRefusal.NO_KEEP_NX_IN_0_6):
             error = E.ServerTooOld("%s; upgrade all members and run `zgrid upgrade finish`" % self._requirement(), E.BADOP)
         elif self.if_free and self.token is None and error.status in (E.EXISTS, E.REPLACED):
             error = E.NameTaken("the name %r in the map %r is taken" % (P.text_of(self.key), self.plans.name), E.EXISTS)

@@ -14,10 +14,11 @@ from concurrent.futures import Future
 from time import monotonic
 from typing import Callable, Dict, List, Tuple, cast
 
+from ._wire import Cause, CauseKind
+
 REFRESH = 0.5  # Seconds after a lookup until a new connection starts the next one
 STAGGER = 0.25  # Seconds until the next address of a host is tried as well
 NAMES = 1024   # Beyond this, the oldest name is forgotten
-HANDSHAKE_FAILED, SHORTAGE = "the TLS handshake failed", "out of local resources"
 
 #  Keepalive probes find a dead idle connection, and the user timeout one with unacknowledged data. Each system has
 #  only some of these options.
@@ -25,18 +26,24 @@ TCP_OPTIONS = (("TCP_KEEPIDLE", 5), ("TCP_KEEPALIVE", 5), ("TCP_KEEPINTVL", 2), 
                ("TCP_USER_TIMEOUT", 10000))
 
 
-def describe(fault: Exception, was_open: bool = False) -> str:
+def _is_disconnect(fault: ssl.SSLError) -> bool:
+    """With OpenSSL 3, some Python releases report the end of the stream as a plain SSLError with this reason code."""
+    return isinstance(fault, (ssl.SSLEOFError, ssl.SSLZeroReturnError, ssl.SSLSyscallError)) \
+        or getattr(fault, "reason", None) == "UNEXPECTED_EOF_WHILE_READING"
+
+
+def describe(fault: Exception, was_open: bool = False) -> Cause:
     """Why a connection has failed. A server that merely stops during a handshake has not rejected it."""
     text = getattr(fault, "strerror", None) or str(fault) or "connection closed by the server"
     if isinstance(fault, ssl.SSLError):
-        if was_open or isinstance(fault, (ssl.SSLEOFError, ssl.SSLZeroReturnError, ssl.SSLSyscallError)) or "EOF" in text:
-            return text
+        if was_open or _is_disconnect(fault):
+            return Cause(text)
         if isinstance(fault, ssl.SSLCertVerificationError):
             text += "; put the cluster's current tls.crt beside the key file, or name it in the ca option"
-        return "%s: %s" % (HANDSHAKE_FAILED, text)
+        return Cause("the TLS handshake failed: " + text, CauseKind.HANDSHAKE_FAILED)
     if getattr(fault, "errno", None) in (errno.EMFILE, errno.ENFILE, errno.ENOMEM, errno.ENOBUFS, errno.EAGAIN):
-        return "%s: %s" % (SHORTAGE, text)
-    return text
+        return Cause("out of local resources: " + text, CauseKind.SHORTAGE)
+    return Cause(text)
 
 
 def in_background(name: str, run: Callable[[], None], may_block: bool = True) -> None:

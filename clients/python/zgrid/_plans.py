@@ -4,11 +4,11 @@ blocking and aio, execute them: a plan is a list of requests and a function for 
 SPDX-License-Identifier: MPL-2.0
 """
 from binascii import crc_hqx
+from enum import Enum, auto
 from typing import Any, Callable, Dict, Iterable, List, Mapping, NamedTuple, Optional, Tuple, TypeVar, Union
 
 from . import errors as E
 from ._durations import Duration, positive, seconds_of
-from ._identity import WRONG_CLUSTER
 from ._near import Near
 from ._requests import POLL_SLOT, POLLS, READ, UNGUARDED, WAITS, WRITE, Request
 from ._wire import BRACE, slot_of
@@ -98,6 +98,23 @@ def first(requests: List[Request]) -> Any:
     return reply[2]
 
 
+class OlderRefusal(Enum):
+    """The refusals that older members explain only in their text."""
+
+    NO_DELAY_IN_0_3 = auto()
+    NO_KEEP_NX_IN_0_6 = auto()
+
+
+def older_refusal(request: Request) -> Optional[OlderRefusal]:
+    """Translates an older member's text into a reason. No other code may look at the wording of a refusal."""
+    if request.status != E.MALFORMED:
+        return None
+    text = str((request.meta or {}).get("error"))
+    if "option nx" in text:
+        return OlderRefusal.NO_KEEP_NX_IN_0_6
+    return OlderRefusal.NO_DELAY_IN_0_3 if "required option" in text else None
+
+
 def _missing_release(request: Request) -> Optional[str]:
     if request.new_in_0_5 and request.new_in_0_5.level < 5 and request.status in (E.MALFORMED, E.BADOP):
         return "0.5"
@@ -108,13 +125,7 @@ def _needs_0_4(request: Request) -> bool:
     op, _, _, _, options = (request.record + (None,) * 4)[:5]
     if op != "JOBS" and (options or {}).get("must") != NEEDS_0_4["must"]:
         return False
-    text = str((request.meta or {}).get("error"))
-    return request.status == E.BADOP or (request.status == E.MALFORMED and "required option" in text)
-
-
-def rejects_keep_if_free(error: E.Error) -> bool:
-    """Recognizes release 0.6, which knows KEEP but not its option nx, and says so only in its message."""
-    return error.status == E.MALFORMED and "option nx" in str(error)
+    return request.status == E.BADOP or older_refusal(request) is OlderRefusal.NO_DELAY_IN_0_3
 
 
 def failure(request: Request) -> E.Error:
@@ -122,7 +133,7 @@ def failure(request: Request) -> E.Error:
     what = " ".join([record[0]] + [repr(text_of(one) if isinstance(one, bytes) else one)
                                    for one in record[1:3] if one is not None])
     fault = E.error_of(request.status, what, request.meta)
-    if fault.status == E.CLUSTER_MISMATCH and request.cause.startswith(WRONG_CLUSTER):
+    if fault.status == E.CLUSTER_MISMATCH and request.wrong_cluster:
         return fault
     if record[0] == "CHANGES" and fault.status in (E.MALFORMED, E.CLUSTER_MISMATCH):
         return (E.InvalidCursor if fault.status == E.MALFORMED else E.ForeignCursor)(str(fault), fault.status)

@@ -58,6 +58,7 @@ class Request:
     renew = False      # It needs another id, under another session
     cause = ""         # Of the last refusal
     refused = 0
+    wrong_cluster = False  # It was given up because only a cluster with another name has answered
     may_park = False   # Its primary has offered to keep it until a locked key is free
     followers: Optional[List["Request"]] = None  # While it is parked: the later requests for its key
     stamp = -1         # Of the copy that is made of its reply; -1: none

@@ -9,10 +9,8 @@ SPDX-License-Identifier: MPL-2.0
 from typing import TYPE_CHECKING, Any, Callable, Dict, List, Optional, Set, Tuple
 
 from . import errors as E
-from ._identity import WRONG_CLUSTER
-from ._network import HANDSHAKE_FAILED, SHORTAGE
 from ._requests import OPEN, SILENCE
-from ._wire import REFUSED
+from ._wire import Cause, CauseKind
 
 if TYPE_CHECKING:
     from ._core import Machine
@@ -26,7 +24,8 @@ RENEWAL_WAIT = 1.0  # An unanswered renewal starts a search after this long
 EAGER_PAUSE = 0.5   # Seconds between two attempts to reconnect for renewals
 PATIENCE = 5.0      # Seconds for which background work waits for a connection, if its timeout is longer
 LINGER = 10.0       # Seconds for which connections to candidates outlast a search that has found nobody
-OBSTACLES = HANDSHAKE_FAILED, SHORTAGE
+OBSTACLES = CauseKind.HANDSHAKE_FAILED, CauseKind.SHORTAGE
+NO_ANSWER = Cause("no answer")
 
 
 class Search:
@@ -44,7 +43,7 @@ class Search:
         self.ours = False
         self.spare: Optional[Tuple["Link", Dict[str, Any]]] = None    # A member to take if there is no better one
         self.foreign: Optional[Tuple["Link", Dict[str, Any]]] = None  # Another cluster at a configured address
-        self.causes: Dict[str, str] = {}
+        self.causes: Dict[str, Cause] = {}
         self.failed_at = -NEVER           # When the last of all candidates failed
         self.is_eager: Callable[[], bool] = lambda: False
 
@@ -133,7 +132,7 @@ class Search:
 
     def _answer(self, link: "Link", reply: "Request") -> None:
         if reply.status != E.OK:
-            self.causes[link.endpoint] = "not ready" if reply.status == E.TRYAGAIN else E.NAMES[reply.status]
+            self.causes[link.endpoint] = Cause("not ready" if reply.status == E.TRYAGAIN else E.NAMES[reply.status])
             return
         hello = reply.value
         if not self.active:
@@ -187,12 +186,12 @@ class Search:
         self.begin(False)
         return self.machine.now + PAUSE
 
-    def failed(self, link: "Link", why: str) -> None:
+    def failed(self, link: "Link", why: Cause) -> None:
         """A connection could not be made, or has ended."""
         if link.reached and not link.frames.open:
             self.machine.safety.handshake_failed()
-            if why == REFUSED and link.frames.user != self.machine.safety.user:
-                why = "the key file has changed"
+            if why.kind is CauseKind.LOGIN_REFUSED and link.frames.user != self.machine.safety.user:
+                why = Cause("the key file has changed")
         self.causes[link.endpoint] = why
         if self.asked == {link} and not self.left and self.machine.router is None:
             self.failed_at = self.machine.now
@@ -219,13 +218,16 @@ class Search:
         """Whether waiting is useless, because no server knows the user, or a new client was given the wrong servers."""
         if self.machine.identity.id is None and all(map(self._is_foreign, self.configured)):
             return True
-        return self.machine.router is None and all(self.causes.get(end) == REFUSED for end in self.configured)
+        return self.machine.router is None and all(self._kind_at(end) is CauseKind.LOGIN_REFUSED for end in self.configured)
 
-    def _has_cause(self, *prefixes: str) -> bool:
-        return any(self.causes.get(endpoint, "").startswith(prefixes) for endpoint in self._candidates())
+    def _kind_at(self, endpoint: str) -> CauseKind:
+        return self.causes.get(endpoint, NO_ANSWER).kind
+
+    def _has_cause(self, *kinds: CauseKind) -> bool:
+        return any(self._kind_at(endpoint) in kinds for endpoint in self._candidates())
 
     def _is_blocked(self) -> bool:
-        return self._has_cause(REFUSED, WRONG_CLUSTER, *OBSTACLES)
+        return self._has_cause(CauseKind.LOGIN_REFUSED, CauseKind.WRONG_CLUSTER, *OBSTACLES)
 
     def patience(self, request: "Request") -> float:
         """When a request of background work stops waiting for a connection, so that the work can report the reason."""
@@ -242,8 +244,8 @@ class Search:
             if is_cut_off and request.background:
                 request.cause = self.cause()
         elif is_cut_off and (mismatch := self.mismatch()):
-            status, request.cause = E.CLUSTER_MISMATCH, mismatch
-        elif is_cut_off and request.background and self._has_cause(REFUSED):
+            status, request.cause, request.wrong_cluster = E.CLUSTER_MISMATCH, mismatch, True
+        elif is_cut_off and request.background and self._has_cause(CauseKind.LOGIN_REFUSED):
             status, request.cause = E.DENIED, self.cause()
         elif is_cut_off and request.background and self._has_cause(*OBSTACLES):
             return E.UNAVAILABLE, {"error": self.cause(), "obstructed": True}
@@ -261,15 +263,15 @@ class Search:
             else E.Unavailable(self.cause(), E.UNAVAILABLE)
 
     def _is_foreign(self, endpoint: str) -> bool:
-        return self.causes.get(endpoint, "").startswith(WRONG_CLUSTER)
+        return self._kind_at(endpoint) is CauseKind.WRONG_CLUSTER
 
     def mismatch(self) -> str:
         """The error message if a cluster with another name has answered, or else an empty string."""
         endpoint = next(filter(self._is_foreign, self._candidates()), None)
-        return "%s; check the address %s" % (self.causes[endpoint], endpoint) if endpoint else ""
+        return "%s; check the address %s" % (self.causes[endpoint].text, endpoint) if endpoint else ""
 
     def cause(self) -> str:
         """Why there is no router."""
-        known = ["%s: %s" % (end, self.causes.get(end, "no answer")) for end in dict.fromkeys(self.configured + self.routers)
-                 if end in self.configured or self.causes.get(end, "").startswith((REFUSED, *OBSTACLES))]
+        known = ["%s: %s" % (end, self.causes.get(end, NO_ANSWER).text) for end in dict.fromkeys(self.configured + self.routers)
+                 if end in self.configured or self._kind_at(end) in (CauseKind.LOGIN_REFUSED, *OBSTACLES)]
         return "cannot reach a zgrid server (%s)" % "; ".join(known)

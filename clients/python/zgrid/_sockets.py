@@ -31,6 +31,7 @@ from ._plans import Plan, ping
 from ._requests import DONE, NEVER, Call, Link, Request
 from ._safety import Safety
 from ._url import address
+from ._wire import Cause
 
 T = TypeVar("T")
 JUST = 0.001
@@ -503,9 +504,9 @@ class Sockets:
         if data:
             self.machine.receive(link, data, now)
         else:
-            self._broken(wire, "connection closed by the server", now)
+            self._broken(wire, Cause("connection closed by the server"), now)
 
-    def _broken(self, wire: Wire, why: str, now: float) -> None:
+    def _broken(self, wire: Wire, why: Cause, now: float) -> None:
         self._drop(wire)
         wire.link.transport = None
         self.machine.closed(wire.link, why, now)
@@ -590,7 +591,7 @@ class Sockets:
     def _writable(self, wire: Wire, now: float) -> None:
         fault = wire.sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
         if fault:
-            self._broken(wire, os.strerror(fault), now)
+            self._broken(wire, Cause(os.strerror(fault)), now)
         elif not wire.shaking or self._shake(wire, now):
             self._send(wire, now)
 

@@ -15,6 +15,7 @@ from ._requests import NEVER, Call, Link, Request
 from ._safety import Safety
 from ._turns import Turns, map_of
 from ._url import address
+from ._wire import Cause
 
 T = TypeVar("T")
 BLOCKED = 0.02  # Seconds of delay that show that the program has blocked the loop
@@ -46,7 +47,7 @@ class Wire(asyncio.Protocol):
         elif self.task:
             self.task.cancel()
 
-    def ended(self, why: str) -> None:
+    def ended(self, why: Cause) -> None:
         if self.link.transport is self:
             self.link.transport = None
             self.streams.machine.closed(self.link, why, self.streams.loop.time())
@@ -69,7 +70,7 @@ class Wire(asyncio.Protocol):
             self.streams.act()
 
     def connection_lost(self, exc: Optional[Exception]) -> None:
-        self.ended(describe(exc, self.link.frames.open) if exc else "connection closed by the server")
+        self.ended(describe(exc, self.link.frames.open) if exc else Cause("connection closed by the server"))
 
 
 class Streams:

@@ -11,11 +11,11 @@ from time import monotonic
 from typing import Deque, Dict, List, Optional, Sequence, Tuple
 
 from . import errors as E
-from ._identity import WRONG_CLUSTER, Identity
+from ._identity import Identity
 from ._plans import Key, Plan, bytes_of, first, text_of
 from ._requests import NEVER, Request
 from ._safety import Safety
-from ._wire import SIGNATURE, Broken, Denied, Frames, User, frame, unpacker
+from ._wire import SIGNATURE, Broken, Cause, CauseKind, Denied, Frames, User, frame, unpacker
 
 QUIET = 1.0   # Then it asks
 DEAD = 5.0    # Then it connects to another member: longer than a failover takes
@@ -123,13 +123,14 @@ class Attempts:
         self.safety, self.configured, self.identity = safety, configured, identity
         self.end = monotonic() + timeout
         self.rounds = 0
-        self.why = "no server accepts subscriptions"
+        self.why = Cause("no server accepts subscriptions")
 
     def left(self) -> float:
         """The seconds that remain. Raises Unavailable if there are none."""
         seconds = self.end - monotonic()
         if seconds <= 0:
-            raise E.ClusterMismatch(self.why, E.CLUSTER_MISMATCH) if WRONG_CLUSTER in self.why else E.Unavailable(self.why)
+            text, kind = self.why
+            raise E.ClusterMismatch(text, E.CLUSTER_MISMATCH) if kind is CauseKind.WRONG_CLUSTER else E.Unavailable(text)
         return seconds
 
     def next_round(self) -> Plan[List[Tuple[str, float]]]:
@@ -151,13 +152,18 @@ class Attempts:
         request.timeout = self.left()
         return [request], result
 
+    def begin(self, endpoint: str) -> None:
+        """Notes the cause to report if the time runs out before this member answers."""
+        self.why = Cause("%s: not responding" % endpoint)
+
     def failed(self, endpoint: str, fault: Exception) -> None:
         """Notes why a member could not be used. Raises Refused if the user lacks the permission."""
         if isinstance(fault, Denied):
             raise E.error_of(E.DENIED, "SUBSCRIBE", {"error": str(fault)}) from None
         if not isinstance(fault, ConnectionRefusedError):
             self.safety.handshake_failed()
-        self.why = "%s: %s" % (endpoint, str(fault) or "not responding")
+        kind = fault.cause.kind if isinstance(fault, Broken) else CauseKind.OTHER
+        self.why = Cause("%s: %s" % (endpoint, str(fault) or "not responding"), kind)
 
 
 class Failure:

@@ -3,6 +3,7 @@
 SPDX-License-Identifier: MPL-2.0
 """
 from binascii import crc_hqx
+from enum import Enum, auto
 from typing import Any, List, NamedTuple, Optional, Tuple
 
 import msgpack
@@ -45,8 +46,29 @@ def frame(body: bytes) -> bytes:
 REFUSED = "unknown user or wrong password; use the secret from a key file"
 
 
+class CauseKind(Enum):
+    """The connection failures that the client treats differently."""
+
+    OTHER = auto()
+    LOGIN_REFUSED = auto()
+    WRONG_CLUSTER = auto()
+    HANDSHAKE_FAILED = auto()
+    SHORTAGE = auto()
+
+
+class Cause(NamedTuple):
+    """Why a connection has failed. Only the kind may decide anything, because the text can quote the peer."""
+
+    text: str
+    kind: CauseKind = CauseKind.OTHER
+
+
 class Broken(Exception):
     """The other end does not speak this protocol; the connection must end."""
+
+    def __init__(self, text: str, kind: CauseKind = CauseKind.OTHER) -> None:
+        super().__init__(text)
+        self.cause = Cause(text, kind)
 
 
 class Denied(Broken):
@@ -148,7 +170,7 @@ class Frames:
         elif body.startswith(b"\x05ERROR") and self.open:
             raise Denied(body[7:].decode("utf-8", "replace"))
         elif body.startswith(b"\x05ERROR"):
-            raise Broken(REFUSED if self.user else "handshake rejected: %r" % body[7:])
+            raise Broken(REFUSED, CauseKind.LOGIN_REFUSED) if self.user else Broken("handshake rejected: %r" % body[7:])
         elif body.startswith(b"\x04PING"):
             self.answer += _command(b"PONG", body[7:23])
         elif body == b"\x04PONGprogress":

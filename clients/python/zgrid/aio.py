@@ -612,7 +612,7 @@ class Subscription:
             for endpoint, patience in await self._grid._run(attempts.next_round()):
                 attempts.left()
                 try:
-                    attempts.why = "%s: not responding" % endpoint
+                    attempts.begin(endpoint)
                     await self._open(endpoint, patience, attempts)
                     return
                 except BaseException as fault:
