@@ -479,7 +479,7 @@ func (p *player) step(s step) error {
 	case s.Open != "":
 		m.receive(m.links[s.Open], append(greeting("DEALER", nil)[:64], "\x04\x06\x05READY"...), p.now)
 	case s.Close != "":
-		m.closed(m.links[s.Close], "it has ended", p.now)
+		m.closed(m.links[s.Close], errors.New("it has ended"), p.now)
 	case s.Progress != "":
 		if !slices.Contains(p.askedForProgress, m.links[s.Progress]) {
 			return fmt.Errorf("%s was not asked for progress reports", s.Progress)
@@ -504,13 +504,39 @@ func TestDepartedMembers(t *testing.T) {
 	owner.topics = map[string]bool{"cnews": true}
 	reader := &subscriber{owner: owner, numbers: map[string]uint64{}}
 	for member := range 1500 {
-		m.closed(m.link(fmt.Sprintf("tcp://m%d:3320", member)), "refused", 0)
+		m.closed(m.link(fmt.Sprintf("tcp://m%d:3320", member)), errors.New("refused"), 0)
 		m.trim()
 		body := must(appendAny([]byte(signature), []any{member, "news", 1, ""}))
 		want(t, nil, nil, reader.take([][]byte{[]byte("cnews"), body}))
 	}
 	want(t, 0, len(m.links)+len(m.search.causes), nil)
 	want(t, "1500 1 true", fmt.Sprint(len(owner.messages), owner.lost.Load(), len(reader.numbers) < 1024), nil)
+}
+
+func TestRefusedLoginIsNotRecognizedByText(t *testing.T) {
+	m := newMachine([]string{"tcp://a:3320"}, 5000)
+	link, login := m.link("tcp://a:3320"), &user{}
+	m.closed(link, errors.New(errLoginRefused.Error()), 0)
+	want(t, false, m.search.denied(), nil)
+	want(t, StatusUnavailable, m.search.failure.Load().Status, nil)
+	message := m.search.cause()
+
+	link.frames = frames{socket: "DEALER", user: login}
+	m.receive(link, appendCommand(greeting("DEALER", login)[:64], "ERROR", "\x03400"), 0)
+	want(t, true, m.search.denied(), nil)
+	want(t, StatusDenied, m.search.failure.Load().Status, nil)
+	want(t, message, m.search.cause(), nil)
+}
+
+func TestOlderRefusals(t *testing.T) {
+	for text, reason := range map[string]olderRefusal{
+		"KEEP cannot use the option nx":                             noKeepNXIn06,
+		"the required option delay is not supported by this server": noDelayIn03,
+		"the value is missing":                                      otherRefusal,
+	} {
+		want(t, reason, olderRefusalOf(&Error{Status: StatusMalformed, Key: "option nx", Detail: text}), nil)
+		want(t, otherRefusal, olderRefusalOf(&Error{Status: StatusDenied, Detail: text}), nil)
+	}
 }
 
 // Each scenario also runs with a clock and request IDs that start just below 2^31 and 2^32.

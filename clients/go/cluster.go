@@ -13,6 +13,8 @@ import (
 
 // An address can be reused by another cluster, so the client checks every connection before it sends requests on it.
 
+var errNotReady = errors.New("not ready")
+
 // clusterIdentity is the cluster that a client belongs to.
 type clusterIdentity struct {
 	id     string // Empty until the first connection
@@ -58,9 +60,9 @@ func (m *machine) verify(link *link) {
 
 func (m *machine) finishVerifying(link *link, answer *request) {
 	if hello := helloOf(answer); hello == nil {
-		m.disconnect(link, "not ready")
+		m.disconnect(link, errNotReady)
 	} else if err := m.cluster.check(hello); err != nil {
-		m.disconnect(link, err.Error())
+		m.disconnect(link, err)
 	} else {
 		link.verified, link.verifying = true, false
 	}

@@ -13,15 +13,32 @@ func explainOldServer(err error, options []pair) error {
 	if !ok || failure.Op != "JOBS" && optionOf(options, "must") == nil {
 		return err
 	}
-	if failure.Status == StatusBadOp || failure.Status == StatusMalformed && strings.Contains(failure.Detail, "required option") {
+	if failure.Status == StatusBadOp || olderRefusalOf(failure) == noDelayIn03 {
 		return tooOld(*failure, "0.4")
 	}
 	return err
 }
 
-// rejectsKeepIfFree recognizes release 0.6, which knows KEEP but not its option nx, and says so only in its message.
-func rejectsKeepIfFree(failure *Error) bool {
-	return failure.Status == StatusMalformed && strings.Contains(failure.Detail, "option nx")
+// olderRefusal is a reason that older members give only in their text.
+type olderRefusal int
+
+const (
+	otherRefusal olderRefusal = iota
+	noDelayIn03
+	noKeepNXIn06
+)
+
+// olderRefusalOf translates an older member's text into a reason. No other code may look at the wording of a refusal.
+func olderRefusalOf(failure *Error) olderRefusal {
+	switch {
+	case failure.Status != StatusMalformed:
+		return otherRefusal
+	case strings.Contains(failure.Detail, "option nx"):
+		return noKeepNXIn06
+	case strings.Contains(failure.Detail, "required option"):
+		return noDelayIn03
+	}
+	return otherRefusal
 }
 
 // hasRelease05 reports whether the cluster was last seen at the format level of release 0.5 or later. That may be out of

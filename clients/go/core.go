@@ -362,7 +362,7 @@ func newMachine(endpoints []string, timeout int64) *machine {
 		onInvalidate: func([]any) {}, onDone: func(*request) {}, onReconnect: func() {}, chains: map[nearKey][]*request{}}
 	m.user = func() *user { return nil }
 	m.search = search{machine: m, configured: endpoints, due: never, begunAt: -never, asked: map[*link]bool{},
-		causes: map[string]string{}, mismatched: map[string]bool{}}
+		causes: map[string]error{}, mismatched: map[string]bool{}}
 	return m
 }
 
@@ -431,7 +431,7 @@ func (m *machine) receive(link *link, data []byte, now int64) {
 	})
 	if err != nil {
 		link.obstructed = !link.frames.open
-		m.disconnect(link, err.Error())
+		m.disconnect(link, err)
 		return
 	}
 	m.opened(link)
@@ -463,7 +463,7 @@ func (m *machine) opened(link *link) {
 }
 
 // closed: the connection has ended, or could not be made.
-func (m *machine) closed(link *link, why string, now int64) {
+func (m *machine) closed(link *link, why error, now int64) {
 	m.now = now
 	m.drop(link, why)
 }

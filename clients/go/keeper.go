@@ -189,7 +189,7 @@ func (k *keeper) check(r *request) error {
 	if !ok {
 		return err
 	}
-	if k.ifFree && rejectsKeepIfFree(failure) {
+	if k.ifFree && olderRefusalOf(failure) == noKeepNXIn06 {
 		failure.Status = StatusBadOp
 	}
 	switch {

@@ -162,13 +162,13 @@ func (m *machine) expired(r *request) {
 }
 
 // disconnect closes a link, and sends its requests elsewhere.
-func (m *machine) disconnect(link *link, why string) {
+func (m *machine) disconnect(link *link, why error) {
 	m.closes = append(m.closes, link)
 	m.drop(link, why)
 }
 
 // drop: everything that a link was to do is done by others.
-func (m *machine) drop(link *link, why string) {
+func (m *machine) drop(link *link, why error) {
 	wasOpen := link.state == open
 	waiting, sent := link.queue, m.flyingAt(link)
 	link.state, link.out, link.queue, link.pushes = idle, nil, nil, 0
@@ -462,7 +462,7 @@ func (m *machine) routerIsTransferring() bool {
 func (m *machine) lookAtAttempt(link *link) {
 	limit := max(link.since+max(m.timeout, connectMin), m.connectUntil)
 	if limit <= m.now {
-		m.disconnect(link, "not responding")
+		m.disconnect(link, errors.New("not responding"))
 	} else if link.since+silence > m.now {
 		m.lookAt = min(m.lookAt, link.since+silence)
 	} else {

@@ -4,6 +4,7 @@ package zgrid
 
 import (
 	"encoding/binary"
+	"errors"
 	"slices"
 	"strings"
 )
@@ -93,7 +94,7 @@ func (m *machine) learn() {
 			return
 		}
 		if err := m.cluster.check(hello); err != nil { // A proxy can switch servers without closing the connection
-			m.disconnect(from, err.Error())
+			m.disconnect(from, err)
 			return
 		}
 		m.search.heard()
@@ -249,7 +250,7 @@ func (m *machine) beginAnew(router *link) {
 	}
 	for _, link := range m.links {
 		if link != router && link.state != idle {
-			m.disconnect(link, "belongs to another cluster")
+			m.disconnect(link, errors.New("belongs to another cluster"))
 		}
 	}
 }

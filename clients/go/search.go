@@ -3,6 +3,7 @@
 package zgrid
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -43,7 +44,7 @@ type search struct {
 	ours       bool
 	spare      *found // A member to take if there is no better one
 	foreign    *found // Another cluster at a configured address
-	causes     map[string]string
+	causes     map[string]error
 	mismatched map[string]bool // The endpoints at which a cluster with another name is answering
 
 	lingersUntil int64
@@ -151,9 +152,9 @@ func (s *search) endCycle() {
 func (s *search) answer(from *link, answer *request) {
 	hello := helloOf(answer)
 	if hello == nil {
-		s.causes[from.endpoint] = answer.status.String()
+		s.causes[from.endpoint] = errors.New(answer.status.String())
 		if answer.status == StatusTryAgain {
-			s.causes[from.endpoint] = "not ready"
+			s.causes[from.endpoint] = errNotReady
 		}
 		s.publishFailure()
 		return
@@ -163,7 +164,7 @@ func (s *search) answer(from *link, answer *request) {
 	}
 	s.asked[from] = true // An earlier search may have asked it
 	if err := s.machine.cluster.check(hello); err != nil {
-		s.causes[from.endpoint], s.mismatched[from.endpoint] = err.Error(), true
+		s.causes[from.endpoint], s.mismatched[from.endpoint] = err, true
 		s.publishFailure()
 		if s.displaced() {
 			s.machine.lookAt = s.machine.now
@@ -235,7 +236,7 @@ func (s *search) checkRenewal(r *request) int64 {
 }
 
 // failed: a connection could not be made, or has ended.
-func (s *search) failed(link *link, why string) {
+func (s *search) failed(link *link, why error) {
 	s.causes[link.endpoint] = why
 	delete(s.asked, link)
 	delete(s.mismatched, link.endpoint)
@@ -263,7 +264,7 @@ func (s *search) publishFailure() {
 		failure.Status, failure.kind = StatusClusterMismatch, ErrClusterMismatch
 	}
 	for endpoint, why := range s.causes {
-		if why == refusedUser {
+		if errors.Is(why, errLoginRefused) {
 			failure.Status, failure.kind, failure.obstructed = StatusDenied, ErrRefused, false
 			break
 		} else if link := s.machine.links[endpoint]; link != nil && link.obstructed {
@@ -283,7 +284,8 @@ func (s *search) forget(endpoint string) {
 
 // denied: no server knows the user, so that waiting is of no use.
 func (s *search) denied() bool {
-	return s.machine.router == nil && !slices.ContainsFunc(s.configured, func(end string) bool { return s.causes[end] != refusedUser })
+	return s.machine.router == nil &&
+		!slices.ContainsFunc(s.configured, func(end string) bool { return !errors.Is(s.causes[end], errLoginRefused) })
 }
 
 // foundMismatch reports whether the client has no router, and a cluster with another name has a configured address.
@@ -300,9 +302,9 @@ func (s *search) displaced() bool {
 func (s *search) cause() string {
 	known := []string{}
 	for _, end := range s.configured {
-		why := s.causes[end]
-		if why == "" {
-			why = "no answer"
+		why := "no answer"
+		if err := s.causes[end]; err != nil {
+			why = err.Error()
 		}
 		known = append(known, fmt.Sprintf("%s: %s", end, why))
 	}

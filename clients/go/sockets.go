@@ -332,7 +332,7 @@ func (s *sockets) connect(link *link) {
 				err = fmt.Errorf("%w: %w", errHandshake, err) // TLS 1.3 rejects a client certificate this late
 			}
 			link.transport, link.obstructed = nil, isObstacle(err)
-			s.machine.closed(link, err.Error(), s.now())
+			s.machine.closed(link, err, s.now())
 			s.act()
 		}
 	}()

@@ -20,7 +20,7 @@ const (
 	keptMax      = 1 << 20
 )
 
-const refusedUser = "unknown user or wrong password; use the secret from a key file"
+var errLoginRefused = errors.New("unknown user or wrong password; use the secret from a key file")
 
 // user is who a program is, if the servers want to know.
 type user struct {
@@ -205,7 +205,7 @@ func (f *frames) command(body []byte) error {
 			return &Error{Op: "SUBSCRIBE", Status: StatusDenied, Detail: string(rest[min(len(rest), 1):]), kind: ErrRefused}
 		}
 		if f.user != nil {
-			return errors.New(refusedUser)
+			return errLoginRefused
 		}
 		return fmt.Errorf("handshake rejected: %q", rest[min(len(rest), 1):])
 	case "PONG":
