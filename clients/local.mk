@@ -59,7 +59,7 @@ JAVA_CLIENT = AsyncMap Call Callbacks Change Claim ClusterName Codec CommitBatch
     Wire Workers WriteBuffer ZgridException FollowOptions FollowedTable Follower KeptEntry \
     Decoded FollowBuilder FollowedRows KeepOptions Keeper LocalViews OwnedTable RowBacklog RowKeeper TableChange \
     TableCommit TableCopy Trie TrieMap ValueKeeper \
-    Background BulkCalls Credentials Notifier Retries Scheduler Threads
+    Background BulkCalls Cause Credentials Notifier Retries Scheduler Threads
 JAVA_CLIENT_TESTS = Bank CasesTest Closer ConnectionChecks FeatureCases Features History JobChecks KeyOrderTest Kill \
     BackgroundChecks Lifecycle Registrant RegistryChecks Server Service TransactionChecks Worker \
     BulkChecks TableChecks TableCommands TableLogicChecks

@@ -83,7 +83,7 @@ final class Background {
     }
 
     /** Why renewals have no connection, or null if they have one. */
-    String connectionFailure() {
+    Cause connectionFailure() {
         Sockets own = renewals;
         return (own == null ? main : own).connectionFailure();
     }

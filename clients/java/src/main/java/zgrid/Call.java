@@ -115,8 +115,8 @@ final class Call<T> {
         if (request.status == Status.NOTFOUND && request.isTransaction())
             return new ZgridException.LeaseLost(what + ": the job's lease has ended, so nothing was changed (NOTFOUND)",
                 request.status);
-        ZgridException fault = ZgridException.of(request.status, what, request.cause);
-        if ("CHANGES".equals(request.record[0]) && !ClusterName.isMismatch(request.cause)
+        ZgridException fault = ZgridException.from(request.status, what, request.cause);
+        if ("CHANGES".equals(request.record[0]) && request.cause.kind() != Cause.Kind.WRONG_CLUSTER
             && (request.status == Status.MALFORMED || request.status == Status.CLUSTER_MISMATCH))
             return new ZgridException.InvalidCursor(fault.getMessage(), request.status);
         //  A read has changed nothing; DESTROY has, where partitions have answered

@@ -5,8 +5,6 @@ import java.util.Map;
 
 /** Keeps a client away from another cluster that has taken over one of its addresses. */
 final class ClusterName {
-    private static final String MISMATCH = "the server belongs to ";
-
     private String name; // null until the program or a server has supplied one
     private boolean required;
     private Object id;
@@ -32,13 +30,8 @@ final class ClusterName {
     synchronized void check(Map<?, ?> hello) {
         String found = hello.get("cluster_name") instanceof String reported ? reported : "";
         if (name == null || name.equals(found) || id != null && id.equals(hello.get("cluster"))) return;
-        throw new Wire.Broken(MISMATCH + describe(found) + ", but this client expects " + describe(name)
-            + "; check the address");
-    }
-
-    /** Whether the cause of a failure, which may be null, comes from {@link #check}. */
-    static boolean isMismatch(String cause) {
-        return cause != null && cause.startsWith(MISMATCH);
+        throw new Wire.Broken("the server belongs to " + describe(found) + ", but this client expects "
+            + describe(name) + "; check the address", Cause.Kind.WRONG_CLUSTER);
     }
 
     private static String describe(String cluster) {

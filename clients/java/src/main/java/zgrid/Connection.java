@@ -38,7 +38,7 @@ final class Connection {
     private final List<SocketChannel> attempts = new ArrayList<>();
     private final Deque<ByteBuffer> unsent = new ArrayDeque<>();
     private long nextAttemptAt = Long.MIN_VALUE;
-    private String failure = "the host name has no address";
+    private IOException failure; // null until an attempt has failed
     private SocketChannel channel; // null until an address has accepted
     private SelectionKey key;
     private Sealed sealed; // null without TLS
@@ -62,7 +62,7 @@ final class Connection {
     long dial() throws IOException {
         if (channel != null || !firstLookup.isDone()) return Machine.NEVER;
         if (firstLookup.isCompletedExceptionally())
-            throw new IOException(Retries.SHORTAGE + "threads, so it cannot look up the host name");
+            throw new Cause.Shortage("threads, so it cannot look up the host name");
         for (;;) {
             finishAttempts();
             if (channel != null) return Machine.NEVER;
@@ -73,7 +73,8 @@ final class Connection {
                 : resolver.lookup(Url.hostOf(endpoint)).exceptionally(shortage -> List.of()).getNow(List.of());
             InetAddress address = addresses.stream().filter(one -> !tried.contains(one)).findFirst().orElse(null);
             if (address != null) attempt(address);
-            else if (attempts.isEmpty()) throw new IOException(failure);
+            else if (attempts.isEmpty())
+                throw failure != null ? failure : new IOException("the host name has no address");
         }
     }
 
@@ -93,7 +94,8 @@ final class Connection {
     }
 
     private void abandon(SocketChannel attempt, Exception fault) {
-        failure = (attempt == null ? Retries.SHORTAGE + "descriptors: " : "") + fault.getMessage();
+        failure = attempt == null ? new Cause.Shortage("descriptors: " + fault.getMessage())
+            : new IOException(String.valueOf(fault.getMessage()));
         nextAttemptAt = Long.MIN_VALUE;
         attempts.remove(attempt);
         close(attempt);
@@ -161,12 +163,12 @@ final class Connection {
         return data;
     }
 
-    /** Reports a failure before the login was complete, and returns its description. */
-    String failedToOpen(Exception fault) {
+    /** Reports a failure before the login was complete, and returns its cause. */
+    Cause failedToOpen(Exception fault) {
         if (channel != null) credentials.handshakeFailed();
-        return fault instanceof SSLException ? Retries.HANDSHAKE + fault.getMessage()
-            + "; check the certificates in tls.crt or the ca file, and the client certificate"
-            : String.valueOf(fault.getMessage());
+        if (!(fault instanceof SSLException)) return Cause.of(fault);
+        return new Cause("the TLS handshake failed: " + fault.getMessage()
+            + "; check the certificates in tls.crt or the ca file, and the client certificate", Cause.Kind.OBSTACLE);
     }
 
     void close() {

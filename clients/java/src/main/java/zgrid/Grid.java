@@ -256,8 +256,8 @@ public final class Grid implements AutoCloseable {
         try {
             return subscription.start(settings.timeout());
         } catch (ZgridException.Unavailable fault) {
-            String mismatch = sockets.mismatch();
-            throw mismatch == null ? fault : ZgridException.of(Status.CLUSTER_MISMATCH, "SUBSCRIBE", mismatch);
+            Cause mismatch = sockets.mismatch();
+            throw mismatch == null ? fault : ZgridException.from(Status.CLUSTER_MISMATCH, "SUBSCRIBE", mismatch);
         }
     }
 

@@ -52,7 +52,7 @@ public final class GridLock implements AutoCloseable {
         (request.isRenewal() ? grid.background.forProgram() : grid.sockets).ask(request);
         if (request.status == Status.MAYBE && Sockets.now() >= deadline) {
             request.status = Status.TIMEOUT;
-            request.cause = "the lock was not acquired within the timeout";
+            request.cause = new Cause("the lock was not acquired within the timeout");
         }
         return request;
     }
@@ -72,7 +72,7 @@ public final class GridLock implements AutoCloseable {
             Request reply = askInTime(
                 request(Kind.WAITS, "LOCK", map, key, null, Pack.options("px", lease, "wait", left)));
             if (reply.status != Status.OK && Thread.currentThread().isInterrupted())
-                reply.cause = "the thread was interrupted while it waited for the lock";
+                reply.cause = new Cause("the thread was interrupted while it waited for the lock");
             Call.check(reply, Status.LOCKED);
             if (reply.status == Status.OK) {
                 token = reply.value;

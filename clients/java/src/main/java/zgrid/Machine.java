@@ -235,14 +235,14 @@ final class Machine {
         } catch (RuntimeException fault) {
             if (!frames.open) credentials.handshakeFailed();
             closes.add(link);
-            drop(link, fault instanceof Wire.Broken ? fault.getMessage() : "malformed reply: " + fault);
+            drop(link, fault instanceof Wire.Broken ? Cause.of(fault) : new Cause("malformed reply: " + fault));
             return;
         }
         if (!link.queue.isEmpty()) stir(link);
     }
 
     /** The connection has ended, or could not be made. */
-    void closed(Link link, String why, long at) {
+    void closed(Link link, Cause why, long at) {
         now = at;
         drop(link, why);
     }
@@ -371,7 +371,7 @@ final class Machine {
             }
             long cost = request.data.length + CHARGE;
             if (cost > frameMax) {
-                request.cause = "the request is too large";
+                request.cause = new Cause("the request is too large");
                 finish(request, Status.TOOBIG);
                 continue;
             }
@@ -426,8 +426,8 @@ final class Machine {
                 request.value = reply[2];
                 request.version = version;
                 request.meta = meta;
-                if (meta != null && meta.get("error") instanceof String cause) request.cause = cause;
-                else request.cause = null;
+                if (meta != null && meta.get("error") instanceof String text) request.cause = new Cause(text);
+                else request.cause = Cause.NONE;
                 finish(request, status);
             } else if (request.link == link && request.state == State.FLYING)
                 refuse(link, request, status, meta == null ? Map.of() : meta);
@@ -508,7 +508,7 @@ final class Machine {
     private void refuse(Link link, Request request, int status, Map<?, ?> meta) {
         boolean wasParked = request.followers != null;
         land(request);
-        request.cause = meta.get("error") instanceof String cause ? cause : null;
+        request.cause = meta.get("error") instanceof String text ? new Cause(text) : Cause.NONE;
         request.refused = status;
         if (status == Status.SESSION_EXPIRED || status == Status.STALE_REQUEST) {
             if (request.doubt) finish(request, Status.MAYBE);
@@ -567,7 +567,7 @@ final class Machine {
     //  Other attempts
 
     /** Everything that a link was to do is done by others. */
-    private void drop(Link link, String why) {
+    private void drop(Link link, Cause why) {
         boolean wasOpen = link.state == Link.State.OPEN;
         List<Request> queued = link.queue;
         List<Request> flying = flyingAt(link);
@@ -756,7 +756,7 @@ final class Machine {
         long limit = link.since + Math.max(timeout, CONNECT_MIN);
         if (limit <= now) {
             closes.add(link);
-            drop(link, "not responding");
+            drop(link, new Cause("not responding"));
         } else if (link.since + SILENCE > now) lookAt = Math.min(lookAt, link.since + SILENCE);
         else {
             if (link.shunnedUntil == 0) shun(link);
@@ -982,7 +982,7 @@ final class Machine {
         all.addAll(locks.values());
         for (Request request : all) {
             if (request.kind != Kind.READ && (request.doubt || request.state == State.FLYING)) {
-                request.cause = "the cluster was restarted";
+                request.cause = new Cause("the cluster was restarted");
                 finish(request, Status.MAYBE);
             } else if (request.guard != null) {
                 request.guard = null;
@@ -993,7 +993,7 @@ final class Machine {
         for (Link link : List.copyOf(links.values())) {
             if (link == next || link.state == Link.State.IDLE) continue;
             closes.add(link);
-            drop(link, "belongs to another cluster");
+            drop(link, new Cause("belongs to another cluster"));
         }
     }
 }

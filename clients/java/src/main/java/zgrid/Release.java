@@ -10,6 +10,9 @@ final class Release {
     static final String WITH_TABLES = "0.7"; // The first release with owned tables, rows and claims
     private static final Object[] MARKER = {"delay"}; // No earlier release knows this option
 
+    /** The refusals that older members explain only in their text. */
+    private enum OlderRefusal { NONE, NO_DELAY_IN_0_3, NO_KEEP_NX_IN_0_6 }
+
     private Release() {
     }
 
@@ -38,14 +41,21 @@ final class Release {
         boolean claims = "KEEP".equals(op) && options.containsKey("nx");
         if (reply.status == Status.BADOP)
             return claims || "OWN".equals(op) || "CHANGES".equals(op) && options.containsKey("rows");
-        return claims && reply.status == Status.MALFORMED && reply.cause != null && reply.cause.contains("option nx");
+        return claims && olderRefusalOf(reply) == OlderRefusal.NO_KEEP_NX_IN_0_6;
     }
 
     private static boolean lacksLevel4(Request reply) {
         boolean marked = reply.record.length > 4 && reply.record[4] instanceof Map<?, ?> options
             && options.get("must") instanceof Object[] names && Arrays.equals(names, MARKER);
         if (reply.status == Status.BADOP) return marked || "JOBS".equals(reply.record[0]);
-        return marked && reply.status == Status.MALFORMED && reply.cause != null
-            && reply.cause.contains("required option");
+        return marked && olderRefusalOf(reply) == OlderRefusal.NO_DELAY_IN_0_3;
+    }
+
+    /** Translates an older member's text into a reason. No other code may look at the wording of a refusal. */
+    private static OlderRefusal olderRefusalOf(Request reply) {
+        String text = reply.cause.text();
+        if (reply.status != Status.MALFORMED || text == null) return OlderRefusal.NONE;
+        if (text.contains("option nx")) return OlderRefusal.NO_KEEP_NX_IN_0_6;
+        return text.contains("required option") ? OlderRefusal.NO_DELAY_IN_0_3 : OlderRefusal.NONE;
     }
 }

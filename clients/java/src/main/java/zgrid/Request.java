@@ -61,8 +61,8 @@ final class Request {
     boolean forsaken; // A LOCK or TAKE that nobody waits for any more
     boolean renew; // It needs another id, under another session
     int refused; // The last refusal,
-    String cause; // and its text
-    String connectionFailure; // Why the client had no connection when it gave the request up, or null
+    Cause cause = Cause.NONE; // and its cause
+    Cause connectionFailure; // Why the client had no connection when it gave the request up, or null
     long stamp = -1; // Of the copy that is made of its reply; -1: none
     BiConsumer<Link, Request> then; // Of the client's own questions
     int status;

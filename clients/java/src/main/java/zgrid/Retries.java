@@ -16,9 +16,6 @@ final class Retries {
 
     static final long START_WAIT = 5000; // An outage is reported if the work has not started after this long.
     static final long OBSTACLE_PAUSE = 1000;
-    //  These mark the connection failures that are obstacles.
-    static final String HANDSHAKE = "the TLS handshake failed: ";
-    static final String SHORTAGE = "this process has run out of ";
 
     private final Consumer<ZgridException> log;
     private final Consumer<ZgridException> onError;
@@ -43,8 +40,7 @@ final class Retries {
         if (fault.status == Status.NOMEM || fault.status == Status.CLUSTER_MISMATCH || fault.getCause() != null)
             return Failure.OBSTACLE;
         if (!fault.isTransient()) return Failure.REJECTION;
-        String text = fault.getMessage();
-        return text.contains(HANDSHAKE) || text.contains(SHORTAGE) ? Failure.OBSTACLE : Failure.OUTAGE;
+        return fault.isObstructed() ? Failure.OBSTACLE : Failure.OUTAGE;
     }
 
     /** The error of a failed request. If it found no connection, the error says why. */
@@ -62,9 +58,13 @@ final class Retries {
         return fault;
     }
 
-    private static ZgridException unreachable(String what, String cause) {
-        return ZgridException.of(ClusterName.isMismatch(cause) ? Status.CLUSTER_MISMATCH
-            : cause.contains(Wire.REFUSED) ? Status.DENIED : Status.UNAVAILABLE, what, cause);
+    private static ZgridException unreachable(String what, Cause cause) {
+        int status = switch (cause.kind()) {
+            case WRONG_CLUSTER -> Status.CLUSTER_MISMATCH;
+            case LOGIN_REFUSED -> Status.DENIED;
+            default -> Status.UNAVAILABLE;
+        };
+        return ZgridException.from(status, what, cause);
     }
 
     /** The latest failure since the last success, or null. */
@@ -112,7 +112,7 @@ final class Retries {
      * The work has gone without a success for too long. Its request may still be open, so the reason is taken from the
      * connection if that has failed (otherwise pass null), then from the last failure, and then from the text.
      */
-    synchronized ZgridException overdue(String what, String text, String connectionFailure) {
+    synchronized ZgridException overdue(String what, String text, Cause connectionFailure) {
         down = true;
         if (connectionFailure != null) record(unreachable(what, connectionFailure));
         else if (error == null) record(ZgridException.of(Status.TIMEOUT, what, text));
@@ -121,7 +121,7 @@ final class Retries {
     }
 
     /** Explains why a lease has ended without a renewal. It reports nothing, because the loss will be reported. */
-    synchronized ZgridException whyUnrenewed(String what, String connectionFailure) {
+    synchronized ZgridException whyUnrenewed(String what, Cause connectionFailure) {
         if (connectionFailure != null) return unreachable(what, connectionFailure);
         return error != null ? error : ZgridException.of(Status.TIMEOUT, what, "no renewal was confirmed in time");
     }

@@ -23,6 +23,7 @@ final class Search {
     private static final int GROUP = 3;
     private static final int RENEWAL_WAIT = 1000; // An unanswered renewal starts a search after this long
     private static final int LINGER = 10_000; // How long connections outlast a search that has found nobody
+    private static final Cause NO_ANSWER = new Cause("no answer");
 
     /** A server that has answered. */
     private record Found(Link link, Map<?, ?> hello) {
@@ -49,7 +50,7 @@ final class Search {
     private boolean ours;
     private Found spare; // A member to take if there is no better one
     private Found foreign; // Another cluster at a configured address
-    final Map<String, String> causes = new HashMap<>();
+    final Map<String, Cause> causes = new HashMap<>();
 
     Search(Machine machine, List<String> configured) {
         this.machine = machine;
@@ -141,7 +142,8 @@ final class Search {
 
     private void answer(Link link, Request reply) {
         if (reply.status != Status.OK) {
-            causes.put(link.endpoint, reply.status == Status.TRYAGAIN ? "not ready" : Status.name(reply.status));
+            causes.put(link.endpoint,
+                new Cause(reply.status == Status.TRYAGAIN ? "not ready" : Status.name(reply.status)));
             return;
         }
         if (!active) return;
@@ -201,7 +203,7 @@ final class Search {
     }
 
     /** A connection could not be made, or has ended. */
-    void failed(Link link, String why) {
+    void failed(Link link, Cause why) {
         causes.put(link.endpoint, why);
         asked.remove(link);
         if (spare != null && spare.link == link) spare = null;
@@ -217,30 +219,40 @@ final class Search {
 
     /** Whether waiting is pointless, because no server knows the user or a new client has found the wrong cluster. */
     boolean denied() {
-        return machine.router == null && configured.stream().map(causes::get)
-            .allMatch(cause -> Wire.REFUSED.equals(cause) || cluster == null && ClusterName.isMismatch(cause));
+        return machine.router == null && configured.stream().map(this::kindAt)
+            .allMatch(kind -> kind == Cause.Kind.LOGIN_REFUSED || cluster == null && kind == Cause.Kind.WRONG_CLUSTER);
+    }
+
+    private Cause.Kind kindAt(String endpoint) {
+        return causes.getOrDefault(endpoint, NO_ANSWER).kind();
+    }
+
+    private boolean hasCause(Cause.Kind kind) {
+        return configured.stream().anyMatch(endpoint -> kindAt(endpoint) == kind);
     }
 
     /** Describes the other cluster that the client has found instead of the expected one, or returns null. */
-    String mismatch() {
+    Cause mismatch() {
         if (machine.router != null) return null;
-        return causes.values().stream().filter(ClusterName::isMismatch).findFirst().orElse(null);
+        return causes.values().stream().filter(one -> one.kind() == Cause.Kind.WRONG_CLUSTER).findFirst().orElse(null);
     }
 
     /** Why there is no router, or null if there is one. */
-    String failure() {
+    Cause failure() {
         if (machine.router != null) return null;
-        String mismatch = mismatch();
-        return mismatch != null ? mismatch : cause();
+        Cause mismatch = mismatch();
+        if (mismatch != null) return mismatch;
+        return hasCause(Cause.Kind.LOGIN_REFUSED) ? new Cause(cause().text(), Cause.Kind.LOGIN_REFUSED) : cause();
     }
 
     /** Why there is no router. */
-    String cause() {
+    Cause cause() {
         StringBuilder text = new StringBuilder("cannot reach a zgrid server (");
         for (String end : configured) {
             if (text.charAt(text.length() - 1) != '(') text.append("; ");
-            text.append(end).append(": ").append(causes.getOrDefault(end, "no answer"));
+            text.append(end).append(": ").append(causes.getOrDefault(end, NO_ANSWER).text());
         }
-        return text.append(')').toString();
+        Cause.Kind kind = hasCause(Cause.Kind.OBSTACLE) ? Cause.Kind.OBSTACLE : Cause.Kind.OTHER;
+        return new Cause(text.append(')').toString(), kind);
     }
 }

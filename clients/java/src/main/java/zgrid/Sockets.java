@@ -57,7 +57,7 @@ final class Sockets {
     private final Selector selector = openSelector();
     private final ReadTurn turn = new ReadTurn(selector);
     private final Callbacks callbacks = new Callbacks(this::read);
-    private volatile String connectionFailure;
+    private volatile Cause connectionFailure;
     private volatile boolean hasFailed;
     private volatile boolean damaged; // An OutOfMemoryError has interrupted the machine
     private final BulkCalls bulkCalls = new BulkCalls(this::admit);
@@ -157,7 +157,7 @@ final class Sockets {
     }
 
     /** Why there is no connection, or null if there is one. */
-    String connectionFailure() {
+    Cause connectionFailure() {
         return connectionFailure;
     }
 
@@ -213,7 +213,7 @@ final class Sockets {
     /** A thread that was interrupted before its call sends nothing, so the outcome is certain. */
     private static void interrupt(Request request) {
         request.status = Status.TIMEOUT;
-        request.cause = "the thread was interrupted; nothing was changed";
+        request.cause = new Cause("the thread was interrupted; nothing was changed");
         request.tell();
     }
 
@@ -236,7 +236,7 @@ final class Sockets {
     }
 
     /** Describes the other cluster that the client has found in place of its own, or returns null. */
-    String mismatch() {
+    Cause mismatch() {
         lock.lock();
         try {
             return machine.search.mismatch();
@@ -377,7 +377,7 @@ final class Sockets {
         for (Request request : left) {
             request.state = Request.State.DONE;
             request.status = request.kind == Request.Kind.READ ? Status.UNAVAILABLE : Status.MAYBE;
-            request.cause = Retries.SHORTAGE + "memory; give the JVM a larger heap";
+            request.cause = Cause.shortage("memory; give the JVM a larger heap");
         }
         Machine next = machine.sibling();
         next.finished.addAll(machine.finished);
@@ -444,7 +444,7 @@ final class Sockets {
         for (Link link : List.copyOf(machine.links.values())) {
             if (!(link.transport instanceof Wire wire)) continue;
             wire.silent += WATCH;
-            if (wire.silent >= DEAD) failed(wire, "no response for " + DEAD + " seconds");
+            if (wire.silent >= DEAD) failed(wire, new Cause("no response for " + DEAD + " seconds"));
             else if (wire.silent == QUIET && link.frames.open) {
                 wire.connection.add(PING);
                 write(wire);
@@ -478,7 +478,7 @@ final class Sockets {
         wire.connection.close();
     }
 
-    private void failed(Wire wire, String why) {
+    private void failed(Wire wire, Cause why) {
         boolean present = wire.link.transport == wire;
         destroy(wire);
         if (present) machine.closed(wire.link, why, now());
@@ -499,7 +499,7 @@ final class Sockets {
             try {
                 if (wire.link.transport == wire) due = Math.min(due, wire.connection.dial());
             } catch (IOException fault) {
-                failed(wire, fault.getMessage());
+                failed(wire, Cause.of(fault));
             }
         }
         dialing.removeIf(wire -> wire.link.transport != wire || wire.connection.isConnected());
@@ -521,7 +521,7 @@ final class Sockets {
             }
         } catch (IOException fault) {
             boolean open = wire.link.frames.open;
-            failed(wire, open ? String.valueOf(fault.getMessage()) : wire.connection.failedToOpen(fault));
+            failed(wire, open ? Cause.of(fault) : wire.connection.failedToOpen(fault));
         }
     }
 

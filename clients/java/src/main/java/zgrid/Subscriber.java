@@ -153,7 +153,7 @@ final class Subscriber implements Runnable {
                     members.verify(peer.endpoint);
                     return peer;
                 } catch (IOException | Wire.Broken fault) {
-                    failure = peer.connection.failedToOpen(fault);
+                    failure = String.valueOf(peer.connection.failedToOpen(fault).text());
                     peer.connection.close();
                     peers.remove(peer);
                 }

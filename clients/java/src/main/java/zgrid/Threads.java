@@ -24,8 +24,8 @@ final class Threads {
     /** Throws {@link ZgridException.Unavailable} if the process has reached its thread limit. */
     static void start(Thread thread) {
         if (!tryStart(thread))
-            throw ZgridException.of(Status.UNAVAILABLE, "cannot start the thread " + Json.write(thread.getName()),
-                Retries.SHORTAGE + "threads; raise its limit");
+            throw ZgridException.from(Status.UNAVAILABLE, "cannot start the thread " + Json.write(thread.getName()),
+                Cause.shortage("threads; raise its limit"));
     }
 
     /** Runs a callback. Whatever it throws goes to the uncaught exception handler, and an interrupt is cleared. */

@@ -79,8 +79,15 @@ final class Wire {
     static class Broken extends RuntimeException {
         private static final long serialVersionUID = 1;
 
+        final Cause.Kind kind;
+
         Broken(String why) {
+            this(why, Cause.Kind.OTHER);
+        }
+
+        Broken(String why, Cause.Kind kind) {
             super(why);
+            this.kind = kind;
         }
     }
 
@@ -234,8 +241,8 @@ final class Wire {
             else if (name.equals("WELCOME")) say("INITIATE", metadata);
             else if (name.equals("ERROR") && open) throw new Denied(latin(body, 7, body.length));
             else if (name.equals("ERROR"))
-                throw new Broken(safety.user() == null ? "handshake rejected: " + latin(body, 7, body.length)
-                    : REFUSED);
+                throw safety.user() == null ? new Broken("handshake rejected: " + latin(body, 7, body.length))
+                    : new Broken(REFUSED, Cause.Kind.LOGIN_REFUSED);
             else if (name.equals("PING")) say("PONG", latin(body, 7, Math.min(23, body.length)));
             else if (name.equals("PONG") && latin(body, 5, body.length).equals("progress")) hasReport = true;
             else if (name.equals("PONG") && latin(body, 5, body.length).equals("relaying")) hasRelayReport = true;

@@ -8,6 +8,8 @@ public class ZgridException extends RuntimeException {
     /** The number of the protocol; -1 if no server was involved. */
     public final int status;
 
+    private boolean obstructed;
+
     ZgridException(String text, int status) {
         super(text);
         this.status = status;
@@ -212,6 +214,18 @@ public class ZgridException extends RuntimeException {
     /** Whether the call has failed only because the cluster did not answer in time. */
     boolean isTransient() {
         return this instanceof Timeout || this instanceof Unavailable || this instanceof Maybe;
+    }
+
+    /** Whether the cause is a failed TLS handshake or a local shortage. */
+    boolean isObstructed() {
+        return obstructed;
+    }
+
+    /** Like {@link #of}, but the error remembers whether its cause is an obstacle. */
+    static ZgridException from(int status, String what, Cause cause) {
+        ZgridException fault = of(status, what, cause.text());
+        fault.obstructed = cause.kind() == Cause.Kind.OBSTACLE;
+        return fault;
     }
 
     /** The error for a status. given: the server's own sentence, or null. */

@@ -77,6 +77,9 @@ public final class CasesTest {
         each(List.of(1), one -> near());
         each(List.of(1), one -> givenUp());
         each(List.of(1), one -> departedMembers());
+        each(List.of(Wire.REFUSED, "the server belongs to ", "the TLS handshake failed: ", Cause.shortage("").text()),
+            one -> peerTextDecidesNothing((String) one));
+        each(List.of(1), one -> kindsDecide());
         each(List.of("RSA", "EC"), one -> traditionalKey((String) one));
         Path directory = Files.createTempDirectory("zgrid");
         Path key = Files.writeString(directory.resolve("app.key"),
@@ -207,7 +210,7 @@ public final class CasesTest {
         Subscription<String> subscription = new Subscription<>(null, List::of, null, null, "news");
         Subscriber subscriber = new Subscriber(subscription, Set.of("cnews"), List::of, null, null);
         for (int member = 0; member < 1500; member++) {
-            machine.closed(machine.link("tcp://m" + member + ":3320"), "refused", 0);
+            machine.closed(machine.link("tcp://m" + member + ":3320"), new Cause("refused"), 0);
             machine.trim();
             byte[] message = Pack.record("news", 1L, "");
             Pack.setId(message, member);
@@ -216,6 +219,32 @@ public final class CasesTest {
         }
         same(0, machine.links.size() + machine.search.causes.size(), "endpoints that are remembered");
         same(1L, subscription.lost(), "times that the publishers were forgotten");
+    }
+
+    /** A server that ends an open connection can send any text, including the client's own messages. */
+    private static void peerTextDecidesNothing(String text) {
+        Machine machine = new Machine(List.of("tcp://a:3320"), 5000, Credentials.NONE);
+        Link link = machine.link("tcp://a:3320");
+        link.frames = new Wire.Frames("DEALER", Safety.NONE);
+        machine.receive(link, READY, 0);
+        machine.receive(link, Wire.latin("\4" + (char) (7 + text.length()) + "\5ERROR" + (char) text.length() + text), 0);
+        check(!machine.search.denied() && machine.search.failure().text().contains(text), "the cause of " + text);
+        classified(machine, Status.UNAVAILABLE, Retries.Failure.OUTAGE);
+    }
+
+    private static void kindsDecide() {
+        Machine machine = new Machine(List.of("tcp://a:3320", "tcp://b:3320"), 5000, Credentials.NONE);
+        machine.closed(machine.link("tcp://a:3320"), new Cause("any wording", Cause.Kind.OBSTACLE), 0);
+        classified(machine, Status.UNAVAILABLE, Retries.Failure.OBSTACLE);
+        machine.closed(machine.link("tcp://b:3320"), new Cause("any wording", Cause.Kind.LOGIN_REFUSED), 0);
+        classified(machine, Status.DENIED, Retries.Failure.REJECTION);
+        machine.closed(machine.link("tcp://a:3320"), new Cause("any wording", Cause.Kind.WRONG_CLUSTER), 0);
+        classified(machine, Status.CLUSTER_MISMATCH, Retries.Failure.OBSTACLE);
+    }
+
+    private static void classified(Machine machine, int status, Retries.Failure failure) {
+        ZgridException fault = new Retries(null, null).whyUnrenewed("LEASE", machine.search.failure());
+        same(status + " " + failure, fault.status + " " + Retries.classify(fault), fault.getMessage());
     }
 
     /** Each scenario also runs with a clock and request IDs that start just below 2^31 and 2^32. */
@@ -364,7 +393,8 @@ public final class CasesTest {
                 for (Map.Entry<Request, String> one : requests.entrySet())
                     if (one.getValue().equals(step.get("cancel"))) machine.abandon(one.getKey(), now);
             } else if (step.get("open") != null) machine.receive(machine.links.get(step.get("open")), READY, now);
-            else if (step.get("close") != null) machine.closed(machine.links.get(step.get("close")), "it ended", now);
+            else if (step.get("close") != null)
+                machine.closed(machine.links.get(step.get("close")), new Cause("it ended"), now);
             else if (step.get("progress") instanceof String endpoint) {
                 check(askedForProgress.contains(endpoint), "the request for progress reports");
                 String context = step.get("relaying") != null ? "relaying" : "progress";
