@@ -41,9 +41,19 @@ const pxOf = (ttl) => (ttl === undefined || ttl === Infinity ? undefined : milli
 //  A number from 1 to 2^53 - 1, by which a server recognizes requests that belong together.
 const randomId = () => Number(randomBytes(8).readBigUInt64BE() >> 11n) || 1;
 
+//  The refusals that older members explain only in their text.
+const OlderRefusal = Object.freeze({ NONE: 0, NO_DELAY_IN_0_3: 1, NO_KEEP_NX_IN_0_6: 2 });
+
+//  Translates an older member's text into a reason. No other code may look at the wording of a refusal.
+function olderRefusalOf(status, meta) {
+  if (status !== S.MALFORMED) return OlderRefusal.NONE;
+  if (/option nx/.test(meta?.error)) return OlderRefusal.NO_KEEP_NX_IN_0_6;
+  return /required option/.test(meta?.error) ? OlderRefusal.NO_DELAY_IN_0_3 : OlderRefusal.NONE;
+}
+
 function isTooOld([op, , , , options], status, meta) {
   const isNew = op === 'JOBS' || options?.must?.includes('delay');
-  return isNew && (status === S.BADOP || (status === S.MALFORMED && /required option/.test(meta?.error)));
+  return isNew && (status === S.BADOP || olderRefusalOf(status, meta) === OlderRefusal.NO_DELAY_IN_0_3);
 }
 
 //  Whether release 0.4 rejects this record in a transaction.
@@ -56,7 +66,7 @@ function requestNeeds05([op, , , value]) {
 
 //  Names the feature of release 0.7 because of which an older server or format level has rejected a request.
 function missingFeature([op, , , value, options], status, meta, level) {
-  if (op === 'KEEP' && options?.nx && (status === S.BADOP || (status === S.MALFORMED && /option nx/.test(meta?.error))))
+  if (op === 'KEEP' && options?.nx && (status === S.BADOP || olderRefusalOf(status, meta) === OlderRefusal.NO_KEEP_NX_IN_0_6))
     return 'claiming a free name';
   if (status !== S.BADOP) return undefined;
   if (op === 'OWN') return 'owning a table';

@@ -23,7 +23,7 @@ const { DONE, FLYING, HELD, LATER, POLL_SLOT, QUEUED, READ, Request, UNGUARDED, 
 const { Runs, withOptions } = require('./runs.js');
 const { Search } = require('./search.js');
 const { SessionUse } = require('./sessions.js');
-const { ASK_FOR_PROGRESS, Broken, Frames, SIGNATURE, frame } = require('./wire.js');
+const { ASK_FOR_PROGRESS, Broken, CauseKind, Frames, SIGNATURE, frame } = require('./wire.js');
 
 const [IDLE, CONNECTING, OPEN] = [0, 1, 2];
 
@@ -225,7 +225,8 @@ class Machine {
     } catch (fault) {
       link.obstructed = !frames.open;
       this.closes.push(link);
-      this.drop(link, fault instanceof Broken ? fault.message : `malformed reply: ${fault.message}`);
+      if (fault instanceof Broken) this.drop(link, fault.message, fault.kind);
+      else this.drop(link, `malformed reply: ${fault.message}`);
       return;
     }
     if (link.queue.length) this.stir(link);
@@ -524,7 +525,7 @@ class Machine {
   //  Other attempts
 
   //  Everything that a link was to do is done by others.
-  drop(link, why, wrongCluster = false) {
+  drop(link, why, kind = CauseKind.OTHER) {
     const wasOpen = link.state === OPEN;
     const queued = link.queue;
     const flying = this.flyingAt(link);
@@ -537,7 +538,7 @@ class Machine {
       this.search.begin(true);
     } else if (queued.length || flying.length || !wasOpen) this.shun(link);
     if (wasOpen && this.router) this.onReconnect();
-    this.search.failed(link, why, wrongCluster);
+    this.search.failed(link, why, kind);
     //  Some may have found another way by now, or have been given up
     for (const request of flying) if (request.state === FLYING && request.link === link) this.lost(request);
     for (const request of queued) {
@@ -817,7 +818,7 @@ class Machine {
     const why = status === S.OK ? this.identity.mismatch(hello) : `not ready (${NAMES[status]})`;
     if (why) {
       this.closes.push(link);
-      this.drop(link, why, status === S.OK);
+      this.drop(link, why, status === S.OK ? CauseKind.WRONG_CLUSTER : CauseKind.OTHER);
     } else this.opened(link);
   }
 

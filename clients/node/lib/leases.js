@@ -50,7 +50,7 @@ class Lease {
 
   //  Timers cannot fire while the program blocks the event loop, so this also looks at the clock.
   get lost() {
-    if (performance.now() >= this.#expiresAt) this.lose(LATE);
+    if (performance.now() >= this.#expiresAt) this.lose(LATE, true);
     return this.#controller.signal;
   }
 
@@ -69,12 +69,12 @@ class Lease {
   //  The server has confirmed a lease of `length` milliseconds, which was requested at `sentAt`.
   extended(length, sentAt) {
     if (!this.renews || !this.#leases.has(this.#name)) return;
-    if (this.#loss === LATE) this.#loss = undefined;
+    if (this.#loss?.isLate) this.#loss = undefined;
     this.#retry.succeeded();
     this.#length = length;
     this.#expiresAt = sentAt + length;
     this.#cancelExpiry?.();
-    this.#cancelExpiry = startTimer(() => this.lose(LATE), Math.max(0, this.#expiresAt - performance.now()));
+    this.#cancelExpiry = startTimer(() => this.lose(LATE, true), Math.max(0, this.#expiresAt - performance.now()));
     this.#renewAt(sentAt + INTERVAL * length);
   }
 
@@ -108,14 +108,14 @@ class Lease {
     if (status === S.OK) {
       this.settled = true;
       this.forget();
-    } else if (this.#loss) this.lose(this.#loss);
+    } else if (this.#loss) this.lose(this.#loss.why, this.#loss.isLate);
     else if (status === S.MAYBE) this.stopRenewing(); // If the job still exists, it must return to the queue.
   }
 
-  lose(why = GONE) {
-    this.#loss = why;
+  lose(why = GONE, isLate = false) {
+    this.#loss = { why, isLate };
     if (this.settled || this.#acks) return;
-    const detail = why === LATE && this.#job ? `: ${this.#retry.overdue().message}` : '';
+    const detail = isLate && this.#job ? `: ${this.#retry.overdue().message}` : '';
     const loss = new LeaseLost(`the job's lease was lost, because ${why}${detail}`, S.NOTFOUND);
     if (this.#job) this.#retry.reportLoss(loss);
     this.forget();

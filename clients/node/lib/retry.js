@@ -5,7 +5,7 @@
 
 const { Closed, CursorExpired, Maybe, S, TableTooLarge, Timeout, Unavailable, ZgridError, errorOf } = require('./errors.js');
 const { RETRY_PAUSE, isTransient } = require('./timing.js');
-const { REFUSED } = require('./wire.js');
+const { CauseKind } = require('./wire.js');
 
 const [OUTAGE, OBSTACLE, REJECTION, FINAL] = [0, 1, 2, 3];
 const SLOW_PAUSE = 1000; // Milliseconds after an obstacle, and after the first rejection
@@ -59,7 +59,8 @@ class Retry {
     const machine = [this.#grid.sockets.machine, this.#grid.channel.machine].find((one) => one && !one.router && one.search.causes.size);
     if (!machine) return undefined;
     const { search } = machine;
-    if ([...search.causes.values()].includes(REFUSED)) return errorOf(S.DENIED, 'login', { error: search.cause() });
+    if ([...search.causes.values()].some(({ kind }) => kind === CauseKind.LOGIN_REFUSED))
+      return errorOf(S.DENIED, 'login', { error: search.cause() });
     const fault = new Unavailable(search.cause(), S.UNAVAILABLE);
     if ([...search.causes.keys()].some((endpoint) => machine.links.get(endpoint)?.obstructed)) obstacles.add(fault);
     return fault;

@@ -7,7 +7,7 @@
 'use strict';
 
 const { NAMES, S } = require('./errors.js');
-const { REFUSED } = require('./wire.js');
+const { CauseKind } = require('./wire.js');
 
 const PAUSE = 250; // For an answer; doubled with each cycle, up to eight times
 const GROUP = 3;
@@ -30,7 +30,7 @@ class Search {
     this.ours = false;
     this.spare = null; // A member to take if there is no better one
     this.foreign = null; // Another cluster at a configured address
-    this.causes = new Map();
+    this.causes = new Map(); // The last failure of each endpoint, as { text, kind }
     this.mismatches = new Set(); // The endpoints at which a cluster with another name has answered
   }
 
@@ -102,7 +102,7 @@ class Search {
 
   answer(link, { status, value: hello }) {
     if (status !== S.OK) {
-      this.causes.set(link.endpoint, status === S.TRYAGAIN ? 'not ready' : NAMES[status]);
+      this.causes.set(link.endpoint, { text: status === S.TRYAGAIN ? 'not ready' : NAMES[status], kind: CauseKind.OTHER });
       return;
     }
     if (!this.active) return;
@@ -155,10 +155,10 @@ class Search {
   }
 
   //  A connection could not be made, or has ended.
-  failed(link, why, wrongCluster) {
-    if (wrongCluster) this.mismatches.add(link.endpoint);
+  failed(link, text, kind) {
+    if (kind === CauseKind.WRONG_CLUSTER) this.mismatches.add(link.endpoint);
     else this.mismatches.delete(link.endpoint);
-    this.causes.set(link.endpoint, why);
+    this.causes.set(link.endpoint, { text, kind });
     this.asked.delete(link);
     if (this.spare?.link === link) this.spare = null;
     if (this.foreign?.link === link) this.foreign = null;
@@ -175,13 +175,14 @@ class Search {
 
   //  Waiting is useless if no server knows the user, or if the URL has pointed to the wrong cluster from the start.
   denied() {
-    return !this.machine.router
-      && this.configured.every((end) => this.causes.get(end) === REFUSED || (!this.cluster && this.mismatches.has(end)));
+    return !this.machine.router && this.configured.every((end) =>
+      this.causes.get(end)?.kind === CauseKind.LOGIN_REFUSED || (!this.cluster && this.mismatches.has(end)));
   }
 
   //  Why there is no router.
   cause() {
-    const known = [...new Set([...this.configured, ...this.mismatches])].map((end) => `${end}: ${this.causes.get(end) ?? 'no answer'}`);
+    const known = [...new Set([...this.configured, ...this.mismatches])]
+      .map((end) => `${end}: ${this.causes.get(end)?.text ?? 'no answer'}`);
     return `cannot reach a zgrid server (${known.join('; ')})`;
   }
 }

@@ -43,8 +43,16 @@ function frame(parts) {
 
 const REFUSED = 'unknown user or wrong password; use the secret from a key file';
 
+//  The connection failures that the client treats differently. Their texts must decide nothing, because they can quote the peer.
+const CauseKind = Object.freeze({ OTHER: 0, LOGIN_REFUSED: 1, WRONG_CLUSTER: 2 });
+
 //  The other end does not speak this protocol; the connection must end.
-class Broken extends Error {}
+class Broken extends Error {
+  constructor(message, kind = CauseKind.OTHER) {
+    super(message);
+    this.kind = kind;
+  }
+}
 
 //  The server says why it ends an open connection.
 class Denied extends Broken {}
@@ -152,7 +160,7 @@ class Frames {
     else if (name === 'WELCOME') this.answer = Buffer.concat([this.answer, command('INITIATE', this.metadata)]);
     else if (name === 'ERROR' && this.open) throw new Denied(body.toString('utf8', 7));
     else if (name === 'ERROR') {
-      throw new Broken(this.user ? REFUSED : `handshake rejected: ${body.toString('latin1', 7)}`);
+      throw this.user ? new Broken(REFUSED, CauseKind.LOGIN_REFUSED) : new Broken(`handshake rejected: ${body.toString('latin1', 7)}`);
     } else if (name === 'PING') this.answer = Buffer.concat([this.answer, command('PONG', body.subarray(7, 23))]);
     else if (name === 'PONG' && body.toString('latin1', 5) === 'progress') this.hasReport = true;
     else if (name === 'PONG' && body.toString('latin1', 5) === 'relaying') this.hasRelayReport = true;
@@ -182,4 +190,4 @@ function slotOf(key) {
 //  A string that identifies an entry, for use as the key of a Map.
 const nameOf = (map, key) => `${map.length} ${map}${key.toString('latin1')}`;
 
-module.exports = { ASK_FOR_PROGRESS, Broken, Denied, Frames, PING, REFUSED, SIGNATURE, frame, nameOf, slotOf };
+module.exports = { ASK_FOR_PROGRESS, Broken, CauseKind, Denied, Frames, PING, SIGNATURE, frame, nameOf, slotOf };

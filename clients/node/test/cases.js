@@ -11,6 +11,7 @@ import { Job } from '../lib/jobs.js';
 import { Decoder, encode } from '../lib/msgpack.js';
 import { Near } from '../lib/near.js';
 import { POLLS, POLL_SLOT, READ, Request, UNGUARDED, WAITS, WRITE } from '../lib/request.js';
+import { Retry } from '../lib/retry.js';
 import { TIMER_MAX, fulfilledBy } from '../lib/timing.js';
 import { Subscription } from '../lib/topics.js';
 import { parse } from '../lib/url.js';
@@ -291,6 +292,21 @@ async function oldServer() {
   await Promise.all([jobs.push('x'), jobs.release('a1'), grid.map('m').list('l').push('x')]);
 }
 
+//  A server that ends an open connection can send any text, including the client's own message for a refused login.
+function refusedLogin() {
+  const text = 'unknown user or wrong password; use the secret from a key file';
+  const command = Buffer.from([4, 7 + text.length, ...Buffer.from('\x05ERROR'), text.length, ...Buffer.from(text)]);
+  for (const isLogin of [true, false]) {
+    const machine = new Machine(['tcp://a:3320']);
+    const link = machine.link('tcp://a:3320');
+    if (isLogin) link.frames = new Frames('DEALER', { name: 'app', password: 'secret' });
+    machine.receive(link, Buffer.concat([isLogin ? link.frames.begin().subarray(0, 64) : READY, command]), 0);
+    const reason = new Retry({ sockets: { machine }, channel: {} }, 'the test').overdue();
+    assert.deepEqual([machine.search.denied(), reason.status], [isLogin, isLogin ? S.DENIED : S.UNAVAILABLE]);
+    assert.ok(reason.message.includes(text));
+  }
+}
+
 //  Copies have a limit of bytes, too.
 function near() {
   const copies = new Near();
@@ -313,7 +329,7 @@ const tests = [...cases.slots.map(([key, slot]) => () => assert.equal(slotOf(Buf
   ...cases.pipeline_scenarios.map((one) => () => play(one, cases.pipeline_scenarios, 0)),
   ...[...cases.cursors, ...cases.collection_cursors].map((one) => () => cursors(one)),
   ...[...cases.transactions, ...cases.queue_transactions].map((one) => () => transaction(one)), near, oldServer,
-  departedMembers, largeTokens, longTimers];
+  departedMembers, refusedLogin, largeTokens, longTimers];
 let failed = 0;
 for (const test of tests) {
   try {
