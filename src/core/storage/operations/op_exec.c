@@ -486,7 +486,7 @@ s_reply (const s_exec_t *self, const buf_t *replies, uint64_t result)
 {
     op_context_t *call = self->call;
     size_t size = S_REPLY_HEAD + (self->brief ? 0 : replies->size);
-    //  A retry needs the popped elements. Older formats have smaller log entries, and ran such requests anyway.
+    //  A retry needs the popped elements. At older levels, the request runs without keeping them.
     if (call->keeps_result && call->has_session && !call_can_log_result (call, size)
         && storage_level (call->storage) >= FEATURE_ACCEPTED_SIZES)
         call_too_big (call, "a reply", size, "the limit for changes and replies together", VALUE_CEILING);
