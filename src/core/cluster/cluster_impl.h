@@ -71,6 +71,7 @@ typedef struct {
     wait_report_t acks[2];     // According to two members
     wait_report_t stall, stalls[2]; // For how long its work has stood still: as above
     uint64_t hold, held_until; // Coordinator: the least length of its last quarantine, and when that ends
+    bool was_called_back;      // Coordinator: since then, the cluster has needed it before it had recovered
 } slowness_t;
 
 //  How long this node waits for the CPU (slow_members.c).

@@ -299,9 +299,10 @@ s_find_obstacle (const draft_t *draft, node_id_t id, s_delay_t delay)
 static void
 s_hold (const cluster_t *self, slowness_t *slowness)
 {
-    bool relapse = slowness->held_until && self->now < slowness->held_until + S_HOLD_MAX_MS;
-    bool was_called_back = self->now < slowness->held_until;
-    uint64_t hold = was_called_back ? slowness->hold : relapse ? 2 * slowness->hold : S_HOLD_MS;
+    bool is_recent = slowness->held_until && self->now < slowness->held_until + S_HOLD_MAX_MS;
+    bool is_same_fault = slowness->was_called_back || self->now < slowness->held_until;
+    uint64_t hold = !is_recent ? S_HOLD_MS : is_same_fault ? slowness->hold : 2 * slowness->hold;
+    slowness->was_called_back = false;
     slowness->hold = hold < S_HOLD_MAX_MS ? hold : S_HOLD_MAX_MS;
     slowness->held_until = self->now + slowness->hold;
 }
@@ -319,6 +320,10 @@ slow_members_decide (draft_t *draft)
                 && self->now - peer->liveness.heard_at > self->config.timing.detection))
             continue;
         s_delay_t delay = s_find_delay (self, peer, self->config.slow_wait);
+        if (!member->quarantined
+            && (self->now < peer->slowness.held_until
+                || (delay.cause != LINK_NONE && s_is_needed (draft->view, member->id))))
+            peer->slowness.was_called_back = true;
         //  A stuck thread explains the failed links or long waits for which the member may be out already.
         if (delay.cause == LINK_NONE || (member->quarantined && delay.cause != LINK_STUCK)
             || s_find_obstacle (draft, member->id, delay))

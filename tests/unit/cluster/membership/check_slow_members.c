@@ -185,6 +185,21 @@ TEST (a_quarantined_member_returns_if_writes_need_it)
     ck_assert_uint_eq (s_count_quarantines (), 1);
 }
 
+//  The member is needed before its least time is over or afterward, and briefly or for longer than that time.
+TEST_LOOP (a_return_that_writes_have_forced_is_no_relapse, 0, 4)
+{
+    s_begin (3, VIEW_LEVEL);
+    ck_assert_uint_eq (grid_admin (&s_grid, s_leader, "set copies 3", NULL), 0);
+    grid_run (&s_grid, 5000);
+    s_slow_disk_for (_i & 1 ? 30000 : 5000, s_one, 4000);
+    ck_assert_uint_eq (grid_admin (&s_grid, s_leader, "map orders min_sync 3", NULL), 0);
+    s_slow_disk_for (_i & 2 ? 30000 : 5000, s_one, 4000);
+    ck_assert_uint_eq (grid_admin (&s_grid, s_leader, "map orders min_sync 1", NULL), 0);
+    s_slow_disk_for (2000, s_one, 4000);
+    ck_assert_uint_eq (s_count_quarantines (), 2);
+    grid_until (&s_grid, 25000, grid_healthy);
+}
+
 TEST (a_needed_member_returns_although_it_has_no_replica_left)
 {
     s_begin (3, VIEW_LEVEL);
