@@ -228,6 +228,14 @@ s_note (forward_record_t *record, const reply_t *reply, const meta_t *meta)
     }
 }
 
+//  Sessions expire long after any deadline, and a router can only repeat the ack that its client has sent.
+static bool
+s_is_retry_useless (const forward_record_t *record)
+{
+    return record->last_reason == REFUSAL_NO_ROOM_FOR_SESSION
+           || (record->last_reason == REFUSAL_NEEDS_ACK && record->session_owner == SESSION_OWNER_CLIENT);
+}
+
 //  Handles BUSY and TRYAGAIN. If the next try would come too late, the client gets the error now. If a lock's
 //  queue is full, LOCK is retried for as long as it may wait.
 static void
@@ -243,7 +251,7 @@ s_pause (forward_t *self, forward_record_t *record, const meta_t *meta, uint64_t
     }
     if (record->policy.blocks && record->last_status == ZGRID_BUSY && record->wait_until < end)
         end = record->wait_until;
-    if (now + pause >= end && !(record->write && record->unknown))
+    if ((now + pause >= end || s_is_retry_useless (record)) && !(record->write && record->unknown))
         s_expire (self, record, now);
     else
         record_delay (self, record, now + (pause < S_RETRY_MOST ? pause : S_RETRY_MOST));

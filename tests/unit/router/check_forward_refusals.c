@@ -141,6 +141,24 @@ TEST (where_trying_again_is_too_late_the_refusal_is_the_answer)
     ck_assert_uint_eq (net->run_count, 1);
 }
 
+//  The runs have the router's session, the client's session, and a session for which there is no room.
+TEST_LOOP (a_router_waits_only_for_its_own_ack, 0, 3)
+{
+    const options_t options = { .given = _i == 1 ? OPT_session : 0,
+                                .session = value_bytes (bytes_str ("0123456789abcdef")) };
+    net->refuse = ZGRID_BUSY;
+    net->refuse_count = 1;
+    net->refuse_retry = 20;
+    net->refuse_why = _i == 2 ? "memory is too full for another session"
+                              : "the session has too much; send `ack`";
+    owners_ask (net, "ann", 1, OP_PUT, 4, 9, &options);
+    owners_pass (net, 100);
+    if (_i == 0)
+        net_answered ("ann", 1, ZGRID_OK, 9);
+    else
+        s_told (1, ZGRID_BUSY, net->refuse_why);
+}
+
 TEST (unavailable_may_be_a_failover_but_not_for_ever)
 {
     net->refuse = ZGRID_UNAVAILABLE;

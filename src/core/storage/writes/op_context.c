@@ -29,7 +29,8 @@
 #define S_RESULT 170               // Upper bound for a reply without a value
 #define S_RESULT_REAL 5248         // Upper bound for one with a decimal number
 #define S_ENTRY_SLACK (960u << 10) // A log entry may exceed limits.value_max by 1 MiB
-#define S_FULL_RETRY_MS 600000     // About one era
+#define S_ACK_RETRY_MS 20
+#define S_SESSION_RETRY_MS 1000
 
 //  ------------------------------------------------------------------------------------------------
 //  Admission
@@ -189,11 +190,13 @@ s_is_ours (op_context_t *call)
 
 _Static_assert(SESSION_WINDOW == 65536, "what s_is_new says");
 
-//  Retrying is useless until sessions expire, so a router need not repeat the request.
+//  The pause must be short, because clients also hold back their other requests for the key's slot meanwhile.
 static bool
-s_full (op_context_t *call, const char *why)
+s_full (op_context_t *call, refusal_t reason, const char *why)
 {
-    meta_t meta = { .given = META_error | META_retry, .error = bytes_str (why), .retry = S_FULL_RETRY_MS };
+    meta_t meta = refusal_meta (ZGRID_BUSY, reason, why);
+    meta.given |= META_retry;
+    meta.retry = reason == REFUSAL_NEEDS_ACK ? S_ACK_RETRY_MS : S_SESSION_RETRY_MS;
     call->storage->stats->busy++;
     call->status = ZGRID_BUSY;
     wire_reply (call->out, call->request->id, ZGRID_BUSY, value_nil (), 0, &meta);
@@ -216,10 +219,11 @@ s_is_new (op_context_t *call)
     switch (verdict) {
         case REQUEST_NEW:
             if (!sessions_admit (call) && !election_is_announcement (call))
-                return s_full (call,
+                return s_full (call, REFUSAL_NO_ROOM_FOR_SESSION,
                                "memory is too full for another session; reuse clients or raise memory.limit");
             if (done.stored >= SESSIONS_BACKLOG_MIN && !sessions_admit_result (call))
-                return s_full (call, "the session has too many bytes of unacknowledged results; send `ack`");
+                return s_full (call, REFUSAL_NEEDS_ACK,
+                               "the session has too many bytes of unacknowledged results; send `ack`");
             if ((done.has_room || dedup_reserve (&part->sessions, &call->request_key))
                 && dedup_spare_reserve (&call->storage->spare_result, SESSION_RESULT_MAX))
                 return true;
@@ -234,7 +238,7 @@ s_is_new (op_context_t *call)
             call_refuse (call, ZGRID_SESSION_EXPIRED, "the session has expired; send HELLO to get a new one");
             return false;
         default:
-            return s_full (call,
+            return s_full (call, REFUSAL_NEEDS_ACK,
                            "the session has 65,536 requests here that `ack` does not cover: give `ack`");
     }
 }
