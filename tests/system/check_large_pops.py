@@ -104,7 +104,7 @@ def backlog():
                 for number in range(1, 5):
                     send(site, [["UPDATE", "default", KEY, ["RPUSH", element]]])
                     reply = pop(number)
-                    check(reply.status == (zgp.OK if number <= accepted else zgp.BUSY), "pop %d has status %d" % (number, reply.status))
+                    check(reply.status == (zgp.OK if number <= accepted else zgp.BUSY), "pop %d has a wrong status" % number)
                     #  Clients obey this pause for all requests of the hash slot.
                     check(reply.meta.get("retry", 0) <= 100, "a refused pop asks for a long pause")
                 check(all(pop(number).value == element for number in range(1, accepted + 1)), "a resent pop has no element")

@@ -24,13 +24,12 @@
 #include "storage/requests/parking.h"
 #include "protocol/status.h"
 #include "load_ticket.h"
+#include "session_replies.h"
 #include "watch_notes.h"
 
 #define S_RESULT 170               // Upper bound for a reply without a value
 #define S_RESULT_REAL 5248         // Upper bound for one with a decimal number
 #define S_ENTRY_SLACK (960u << 10) // A log entry may exceed limits.value_max by 1 MiB
-#define S_ACK_RETRY_MS 20
-#define S_SESSION_RETRY_MS 1000
 
 //  ------------------------------------------------------------------------------------------------
 //  Admission
@@ -131,53 +130,6 @@ s_accept_session (op_context_t *call)
     return true;
 }
 
-//  These refusals depend on the stored data, so a later duplicate of the request might succeed. Clients do
-//  not retry them, unlike BUSY or UNAVAILABLE.
-static bool
-s_is_final_refusal (unsigned status)
-{
-    return status == ZGRID_NOMEM || status == ZGRID_TOOBIG;
-}
-
-//  A final refusal is recorded without its message. Returns false if the result is something else.
-static bool
-s_replay_refusal (op_context_t *call, bytes_t result)
-{
-    mp_reader_t reader = mp_of (result);
-    reply_t reply;
-    if (result.size > SESSION_RESULT_INLINE || wire_next_reply (&reader, &reply) != WIRE_RECORD
-        || !s_is_final_refusal (reply.status))
-        return false;
-    wire_reply_error (call->out, call->request->id, reply.status,
-                      reply.status == ZGRID_NOMEM ? "memory was full when the request was first sent"
-                                                  : "the request exceeded a limit when it was first sent");
-    return true;
-}
-
-//  Repeats the recorded result; like the first reply, it is sent after the commit.
-static void
-s_replay (op_context_t *call, const request_done_t *done)
-{
-    call->storage->stats->deduplicated++;
-    call->saw = done->seq;
-    call->settled = true;
-    if (done->result.size) {
-        if (!s_replay_refusal (call, done->result))
-            buf_add (call->out, done->result.data, done->result.size);
-        return;
-    }
-    if (call->request->op == OP_LOCK || call->request->op == OP_TRYLOCK) {
-        lock_replay (call, done->seq);
-        return;
-    }
-    if (call->request->op == OP_TAKE) {
-        lease_replay (call, done->seq);
-        return;
-    }
-    meta_t meta = { .given = META_dropped };
-    wire_reply (call->out, call->request->id, ZGRID_OK, value_nil (), done->seq, &meta);
-}
-
 //  Checks that the session belongs to this cluster. False: replied.
 static bool
 s_is_ours (op_context_t *call)
@@ -189,19 +141,6 @@ s_is_ours (op_context_t *call)
 }
 
 _Static_assert(SESSION_WINDOW == 65536, "what s_is_new says");
-
-//  The pause must be short, because clients also hold back their other requests for the key's slot meanwhile.
-static bool
-s_full (op_context_t *call, refusal_t reason, const char *why)
-{
-    meta_t meta = refusal_meta (ZGRID_BUSY, reason, why);
-    meta.given |= META_retry;
-    meta.retry = reason == REFUSAL_NEEDS_ACK ? S_ACK_RETRY_MS : S_SESSION_RETRY_MS;
-    call->storage->stats->busy++;
-    call->status = ZGRID_BUSY;
-    wire_reply (call->out, call->request->id, ZGRID_BUSY, value_nil (), 0, &meta);
-    return false;
-}
 
 //  Checks whether a request under a session is new. False: replied.
 static bool
@@ -219,17 +158,19 @@ s_is_new (op_context_t *call)
     switch (verdict) {
         case REQUEST_NEW:
             if (!sessions_admit (call) && !election_is_announcement (call))
-                return s_full (call, REFUSAL_NO_ROOM_FOR_SESSION,
-                               "memory is too full for another session; reuse clients or raise memory.limit");
+                return session_refuse_full (
+                    call, REFUSAL_NO_ROOM_FOR_SESSION,
+                    "memory is too full for another session; reuse clients or raise memory.limit");
             if (done.stored >= SESSIONS_BACKLOG_MIN && !sessions_admit_result (call))
-                return s_full (call, REFUSAL_NEEDS_ACK,
-                               "the session has too many bytes of unacknowledged results; send `ack`");
+                return session_refuse_full (
+                    call, REFUSAL_NEEDS_ACK,
+                    "the session has too many bytes of unacknowledged results; send `ack`");
             if ((done.has_room || dedup_reserve (&part->sessions, &call->request_key))
                 && dedup_spare_reserve (&call->storage->spare_result, SESSION_RESULT_MAX))
                 return true;
             return call_refuse_no_memory (call);
         case REQUEST_KNOWN:
-            s_replay (call, &done);
+            session_replay (call, &done);
             return false;
         case REQUEST_STALE:
             call_refuse (call, ZGRID_STALE_REQUEST, "its answer was acknowledged");
@@ -238,8 +179,9 @@ s_is_new (op_context_t *call)
             call_refuse (call, ZGRID_SESSION_EXPIRED, "the session has expired; send HELLO to get a new one");
             return false;
         default:
-            return s_full (call, REFUSAL_NEEDS_ACK,
-                           "the session has 65,536 requests here that `ack` does not cover: give `ack`");
+            return session_refuse_full (
+                call, REFUSAL_NEEDS_ACK,
+                "the session has 65,536 requests here that `ack` does not cover: give `ack`");
     }
 }
 
@@ -598,7 +540,7 @@ s_is_decided (const op_context_t *call)
     return status == ZGRID_OK || status == ZGRID_NOTFOUND || status == ZGRID_EXISTS
            || status == ZGRID_MISMATCH || status == ZGRID_WRONGTYPE || status == ZGRID_OVERFLOW
            || status == ZGRID_LOCKED || status == ZGRID_NOSUCHLOCK || status == ZGRID_FENCED
-           || status == ZGRID_REPLACED || s_is_final_refusal (status);
+           || status == ZGRID_REPLACED || session_records_refusal (status);
 }
 
 //  A result that is missing from the session is replayed as OK. So a failure whose result might not be kept
@@ -627,7 +569,7 @@ s_record (op_context_t *call)
 {
     partition_t *part = call->partition;
     //  Evictions in search of room have advanced the sequence, but in separate log entries.
-    if ((s_is_final_refusal (call->status) || call->status == ZGRID_MALFORMED) && !call->open)
+    if ((session_records_refusal (call->status) || call->status == ZGRID_MALFORMED) && !call->open)
         call->before = part->sequence;
     bool changed = part->sequence != call->before;
     if (!changed && LEFT_OUT (record_failures))
@@ -650,7 +592,7 @@ s_record (op_context_t *call)
         result = bytes_of (NULL, 0);
     uint8_t room[SESSION_RESULT_INLINE];
     if (call->status != ZGRID_OK
-        && (s_is_final_refusal (call->status) || !result.size
+        && (session_records_refusal (call->status) || !result.size
             || !dedup_has_room (&part->sessions, &call->request_key, result.size))
         && (!call->open || oplog_extend (&part->log, LOG_ENTRY_SESSION_HEAD + sizeof room)))
         result = s_status_only (call, room);
