@@ -210,6 +210,7 @@ CORE_TESTS += tests/unit/storage/limits/check_storage_limits
 CORE_TESTS += tests/unit/storage/limits/check_storage_maps
 
 CORE_TESTS += tests/unit/storage/writes/check_entry_ttl
+CORE_TESTS += tests/unit/storage/writes/check_session_replies
 
 CORE_TESTS += tests/unit/storage/queues/check_consumer_attempts
 CORE_TESTS += tests/unit/storage/queues/check_dead_letter

@@ -1,5 +1,5 @@
-//  session_replies: answers a request that its session keeps from being executed, because it is a retry or the
-//  session is full (replication 8).
+//  session_replies: answers a request that must not be executed, because it is a retry or its session is full
+//  (replication 8).
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef SESSION_REPLIES_H_INCLUDED
 #define SESSION_REPLIES_H_INCLUDED

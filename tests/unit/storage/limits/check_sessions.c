@@ -4,7 +4,6 @@
 #include "lib/rig.h"
 #include "lib/test.h"
 #include "cluster/health/memory_limits.h"
-#include "data/partition/session_table.h"
 #include "storage/limits/sessions.h"
 
 static copies_t s_copies;
@@ -97,62 +96,4 @@ TEST (with_full_memory_a_new_session_may_only_remove_data)
     ck_assert (storage->alarms.list[FINDING_MEMORY - ALARM_FIRST].stands);
     ck_assert_uint_eq (s_ask (OP_INCR, "n", 1, 2), ZGRID_OK);
     ck_assert_uint_eq (s_ask (OP_DEL, "n", session, 2), ZGRID_OK);
-}
-
-#define S_ELEMENT "an element that is too long to be stored inline"
-
-//  Sends a command for a list in session 1. `element` may be NULL.
-static unsigned
-s_update (const char *command, const char *element, uint64_t id, uint64_t ack)
-{
-    buf_t words = BUF_INIT;
-    wire_add_array (&words, element ? 2 : 1);
-    wire_add_text (&words, command);
-    if (element)
-        wire_add_text (&words, element);
-    copies_ask_t ask = { .op = OP_UPDATE, .key = "list", .tree = buf_bytes (&words), .session = 1 };
-    ask.id = id;
-    ask.ack = ack;
-    s_copies.reply_count = 0;
-    copies_ask (&s_copies, 0, &ask);
-    copies_pump (&s_copies);
-    buf_clear (&words);
-    return copies_reply (&s_copies, id)->status;
-}
-
-static void
-s_expect_element (uint64_t id, uint64_t ack)
-{
-    for (int attempt = 0; attempt < 2; attempt++) {
-        ck_assert_uint_eq (s_update ("LPOP", NULL, id, ack), ZGRID_OK);
-        ck_assert_str_eq (copies_reply (&s_copies, id)->text, S_ELEMENT);
-    }
-}
-
-//  Fills a list, and pretends that the result of the last push, request 10, has this size. The result stays
-//  unacknowledged, so the test need not allocate that much.
-static void
-s_open_with_backlog (uint32_t bytes)
-{
-    s_open (1);
-    for (uint64_t id = 6; id <= 10; id++)
-        ck_assert_uint_eq (s_update ("RPUSH", S_ELEMENT, id, 0), ZGRID_OK);
-    s_copies.storage[0]->partitions->sessions.recent->results += bytes;
-}
-
-TEST (a_large_backlog_keeps_popped_elements_while_memory_is_plentiful)
-{
-    s_open_with_backlog (4 * SESSIONS_BACKLOG_MIN);
-    s_expect_element (11, 0);
-}
-
-TEST (a_full_backlog_refuses_only_pops_that_can_wait_for_an_ack)
-{
-    s_open_with_backlog (1u << 30);
-    ck_assert_uint_eq (s_update ("LPOP", NULL, 11, 0), ZGRID_BUSY);
-    ck_assert_uint_eq (s_update ("RPUSH", S_ELEMENT, 12, 0), ZGRID_OK);
-    s_expect_element (5, 5);
-    ck_assert_uint_eq (s_update ("RPUSH", S_ELEMENT, 13, 5), ZGRID_OK);
-    ck_assert_int_eq (copies_reply (&s_copies, 13)->number, 6);
-    ck_assert_uint_eq (s_ask (OP_DEL, "list", 1, 14), ZGRID_OK);
 }
