@@ -517,7 +517,9 @@ replica_snapshot_tick (storage_t *self, partition_t *part, uint64_t now)
         if (ready || LEFT_OUT (join_counts))
             replica_move (self, part, MOVE_JOINT, now);
     }
-    if (part->primary.move.state == MOVE_JOINT && (copy->ack >= part->commit || LEFT_OUT (join_counts)))
+    //  A former primary may have committed the entries that this one has inherited, without telling it.
+    bool has_all = copy->ack >= part->commit && HOLDS (join_inherited, copy->ack >= part->tenure_start);
+    if (part->primary.move.state == MOVE_JOINT && (has_all || LEFT_OUT (join_counts)))
         replica_request (self, part, PEER_JOIN, copy->id, now);
     //  Its own disk takes nothing: then others that have a copy go on
     else if (sender->failed || !copy->up || s_is_stuck (self, part, now)
