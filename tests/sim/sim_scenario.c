@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "cluster/cluster_impl.h"
 #include "cluster/view/view_delta.h"
 #include "sim.h"
 #include "sim_fences.h"
@@ -99,7 +100,8 @@ s_lease_cfg (sim_t *sim, char *why, size_t size)
         peer_begin (&body, &(peer_head_t) { cluster, sim->at[slot]->id, process->id });
         wire_add_array (&body, 5);
         wire_add_uint (&body, PEER_HB_ACK);
-        wire_add_uint (&body, process_local (process) - 130); // Some heartbeat later than what was heard
+        //  Some heartbeat later than what was heard
+        wire_add_uint (&body, process->cluster->heartbeat_tag | (process_local (process) - 130));
         wire_add_uint (&body, cfg + 1);
         wire_add_uint (&body, 0);
         wire_add_uint (&body, 0);

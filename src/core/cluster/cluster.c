@@ -71,6 +71,7 @@ cluster_new (const cluster_config_t *config, const cluster_port_t *port, lease_t
     self->met_at = self->majority_at = CLUSTER_NEVER;
     self->heartbeat_at = self->swim_at = now;
     memcpy (&self->random, config->random + 24, sizeof self->random);
+    self->heartbeat_tag = (hash_mix (~self->random) >> 1) & ~HEARTBEAT_TIME_MASK;
     lease_init (lease);
     self->listed = !port->keep;
     //  The view's level must not decide this, because a member that is cut off can miss the upgrade.

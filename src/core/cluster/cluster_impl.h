@@ -65,6 +65,8 @@ typedef struct {
     wait_summary_t summary;
 } wait_report_t;
 
+#define HEARTBEAT_TIME_MASK ((UINT64_C (1) << 44) - 1) // Milliseconds for 500 years, as in a lease
+
 //  How long commits wait for a member (slow_members.c).
 typedef struct {
     wait_report_t disk, cpu;   // According to itself
@@ -418,6 +420,7 @@ struct cluster {
     uint64_t generation_at; // When this generation began: older acknowledgements do not count
     uint64_t heartbeat_at;  // The next one
     uint64_t sent_at;       // The last one
+    uint64_t heartbeat_tag; // Random bits above HEARTBEAT_TIME_MASK, which voters echo with a heartbeat's time
     uint64_t leased_until;
     uint64_t leased_at;    // When it last had a lease, or started to wait for one
     uint64_t unleased_at;  // When it last had none, or was suspended

@@ -513,7 +513,13 @@ heartbeat_on_hb (cluster_t *self, node_id_t from, const peer_message_t *message)
 bool
 heartbeat_on_hb_ack (cluster_t *self, node_id_t from, const peer_message_t *message)
 {
-    const hb_ack_msg_t *ack = &message->hb_ack;
+    //  The answer to an earlier process has a time from another boot, which might pass for a recent one.
+    uint64_t stamp = message->hb_ack.sent_at;
+    if (stamp && (stamp & ~HEARTBEAT_TIME_MASK) != self->heartbeat_tag && !LEFT_OUT (heartbeat_tag))
+        return true;
+    hb_ack_msg_t untagged = message->hb_ack;
+    untagged.sent_at &= HEARTBEAT_TIME_MASK;
+    const hb_ack_msg_t *ack = &untagged;
     peer_t *peer = peer_find (self, from);
     if (!peer || !self->known || ack->sent_at > self->sent_at) {
         cluster_refuse (self, from, "a reply to a heartbeat that was not sent");
@@ -546,7 +552,7 @@ s_beat (cluster_t *self, const member_t *member, const peer_t *voter)
     if (!voter || voter->id == self->id)
         return;
     hb_msg_t hb = { .generation = self->listed ? member->generation : 0, // 0: no lease
-                    .sent_at = self->now,
+                    .sent_at = self->heartbeat_tag | self->now,
                     .known_version = self->known->view->version,
                     .deaf = self->now - self->leased_at,
                     .echo = voter->voter.clock,

@@ -346,9 +346,10 @@ TEST (answers_to_heartbeats_that_were_not_sent_yet_do_not_count)
         if (node != s_voter)
             s_grid.nodes[node].cut = true;
 
-    s_write (s_coordinator, s_voter, PEER_HB_ACK, 4, (uint64_t[]) { s_grid.now + 100000, cfg, 0, 0 });
+    uint64_t future = s_grid.nodes[s_voter].cluster->heartbeat_tag | (s_grid.now + 100000);
+    s_write (s_coordinator, s_voter, PEER_HB_ACK, 4, (uint64_t[]) { future, cfg, 0, 0 });
     ck_assert (s_deliver (s_voter));
-    s_write (s_coordinator, s_voter, PEER_HB_ACK, 4, (uint64_t[]) { s_grid.now + 100000, cfg + 5, 0, 0 });
+    s_write (s_coordinator, s_voter, PEER_HB_ACK, 4, (uint64_t[]) { future, cfg + 5, 0, 0 });
     ck_assert (s_deliver (s_voter));
     grid_run (&s_grid, 1000);
     ck_assert (!s_voter_leased (&s_grid));

@@ -64,9 +64,9 @@ TEST (a_voter_renews_leases_after_its_change_of_voters_was_abandoned)
     grid_init (&s_grid, 1);
     unsigned leader = grid_begin (&s_grid, 3), voter = (leader + 1) % 3;
     cluster_t *cluster = s_grid.nodes[leader].cluster;
-    heartbeat_on_hb_ack (
-        cluster, grid_id (&s_grid, voter),
-        PEER_MESSAGE (HB_ACK, .sent_at = cluster->sent_at, .cfg = grid_view (&s_grid)->cfg + 1));
+    heartbeat_on_hb_ack (cluster, grid_id (&s_grid, voter),
+                         PEER_MESSAGE (HB_ACK, .sent_at = cluster->heartbeat_tag | cluster->sent_at,
+                                       .cfg = grid_view (&s_grid)->cfg + 1));
     grid_kill (&s_grid, (leader + 2) % 3);
     grid_run (&s_grid, 1500);
     ck_assert (grid_leased (&s_grid, leader));
