@@ -420,7 +420,7 @@ struct cluster {
     uint64_t generation_at; // When this generation began: older acknowledgements do not count
     uint64_t heartbeat_at;  // The next one
     uint64_t sent_at;       // The last one
-    uint64_t heartbeat_tag; // Random bits above HEARTBEAT_TIME_MASK, which voters echo with a heartbeat's time
+    uint64_t heartbeat_tag; // Random bits above HEARTBEAT_TIME_MASK, sent with the time of each heartbeat
     uint64_t leased_until;
     uint64_t leased_at;    // When it last had a lease, or started to wait for one
     uint64_t unleased_at;  // When it last had none, or was suspended
