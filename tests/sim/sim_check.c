@@ -329,6 +329,14 @@ s_was_given_up (const sim_t *sim, node_id_t id, uint64_t version)
     return missing_since + wait - wait / 50 <= check->view_times[next]; // Clocks drift by 1%
 }
 
+//  True if the view's last fork has not been judged yet. A later view may number the log differently, because
+//  of a restore.
+static bool
+s_has_new_fork (const check_t *check, const view_t *view, uint32_t partition)
+{
+    return numbering_start (&view->numbering, view->parts[partition].forks[0].epoch) > check->base[partition];
+}
+
 //  All copies in sync have ended, and the partition goes on from what one disk has (durability 18, 19). What
 //  is lost may be lost.
 static void
@@ -336,9 +344,9 @@ s_check_recovery (const actor_t *actor, uint32_t partition, uint64_t epoch, uint
 {
     sim_t *sim = actor->process->sim;
     check_t *check = &sim->check;
-    const part_fork_t *fork =
-        &check->views[s_version_before (check, partition, epoch + 1)]->parts[partition].forks[0];
-    bool forked = fork->alone && wraps_range_start (sim, fork->epoch) > check->base[partition];
+    const view_t *view = check->views[s_version_before (check, partition, epoch + 1)];
+    const part_fork_t *fork = &view->parts[partition].forks[0];
+    bool forked = fork->alone && s_has_new_fork (check, view, partition);
     uint64_t version = s_version_before (check, partition, forked ? fork->epoch : epoch);
     //  A former replica that has claimed the partition must have everything that the in-sync ones must have.
     bool claimed = forked && version
@@ -348,8 +356,7 @@ s_check_recovery (const actor_t *actor, uint32_t partition, uint64_t epoch, uint
         version = s_version_before (check, partition, epoch);
     }
     uint64_t stored = claimed ? fork->last : actor->stored[partition];
-    const part_jump_t *jump =
-        &check->views[s_version_before (check, partition, epoch + 1)]->parts[partition].jump;
+    const part_jump_t *jump = &view->parts[partition].jump;
     if (jump->to > check->base[partition] && stored >= jump->from) // Nothing has been committed since
         s_follow_jump (sim, partition, jump);
     uint64_t kept = stored > check->base[partition] ? stored - wraps_base_of (sim, partition, stored) : 0;
@@ -407,8 +414,7 @@ s_check_base (const actor_t *actor, uint32_t partition, uint64_t epoch, uint64_t
     //  A member without a disk can only continue from a claim, which records a fork.
     const view_t *view = sim->check.views[s_version_before (&sim->check, partition, epoch + 1)];
     if (actor->process->disk
-        || (view && view->parts[partition].forks[0].last
-            && wraps_range_start (sim, view->parts[partition].forks[0].epoch) > sim->check.base[partition]))
+        || (view && view->parts[partition].forks[0].last && s_has_new_fork (&sim->check, view, partition)))
         s_check_recovery (actor, partition, epoch, base);
 }
 
