@@ -62,6 +62,7 @@ libzgrid_core_la_SOURCES += \
     src/core/data/partition/log_entry.c src/core/data/partition/oplog.c src/core/data/partition/outcome.c \
     src/core/data/partition/follower_state.c \
     src/core/data/partition/pending_replies.c src/core/data/partition/replica_state.c src/core/data/partition/session_id.c \
+    src/core/data/partition/large_results.c \
     src/core/data/partition/session_table.c \
     src/core/data/tree/garbage.c src/core/data/tree/pages.c src/core/data/tree/tree_edit.c src/core/data/tree/tree_seek.c \
     src/core/data/watches/history_chunk.c src/core/data/watches/map_history.c src/core/data/watches/recent_changes.c \
@@ -135,6 +136,7 @@ libzgrid_core_la_SOURCES += \
     src/core/redis/transactions/read_set.c src/core/redis/transactions/reservation.c \
     src/core/redis/transactions/transaction.c \
     src/core/router/fan_in.c src/core/router/forward.c src/core/router/forward_answer.c src/core/router/forward_attempt.c \
+    src/core/router/forward_release.c \
     src/core/router/forward_scan.c \
     src/core/router/forward_batch.c src/core/router/forward_connection.c src/core/router/forward_group.c \
     src/core/router/forward_large.c src/core/router/forward_permission.c src/core/router/forward_record.c \

@@ -356,6 +356,14 @@ s_scan (const owners_t *self, const request_t *request, uint32_t partition, cons
 }
 
 static void
+s_get_old_value (const owners_t *self, const run_t *run, buf_t *out)
+{
+    static uint8_t s_value[1 << 20];
+    wire_reply (out, run->id, ZGRID_OK, value_bytes (bytes_of (s_value, self->value_sizes[run->partition])),
+                0, NULL);
+}
+
+static void
 s_park (owners_t *self, const run_t *run, const options_t *options, uint64_t mark)
 {
     uint32_t at = 0;
@@ -440,6 +448,8 @@ s_serve (owners_t *self, const parcel_t *parcel, const request_t *request, buf_t
         s_park (self, &run, &options, parcel->mark);
     else if (request->op == OP_SCAN)
         s_scan (self, request, run.partition, &options, out);
+    else if (request->op == OP_GETDEL)
+        s_get_old_value (self, &run, out);
     else
         wire_reply (out, request->id, ZGRID_OK, value_int (known ? *known : s_execute (self, &run)), 0, NULL);
 }

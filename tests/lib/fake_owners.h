@@ -65,7 +65,7 @@ typedef struct {
     int64_t numbers[OWNERS_PARTITIONS];
     uint32_t pages[OWNERS_PARTITIONS]; // Without a key, that a scan finds before it is at the number
     bool is_dense; // A scan finds as many keys in a partition as its number says, instead of one
-    uint32_t value_sizes[OWNERS_PARTITIONS]; // Of the value that a scan with values finds
+    uint32_t value_sizes[OWNERS_PARTITIONS]; // Of the value that GETDEL or a scan with values finds
     //  Faults
     bool full; // Nothing can be sent
     bool dead[OWNERS_MEMBERS];

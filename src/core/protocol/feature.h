@@ -20,6 +20,7 @@ enum {
     FEATURE_RESEND_PROBES = 7,  // SNAP_PROBE, SNAP_GAP, AP_PROBE and AP_DIGEST_PLEASE
     FEATURE_SCAN_VERSIONS = 7,  // SCAN has the option `withversions`
     FEATURE_LARGE_RESULTS = 7,  // Snapshots contain the results that exceed the usual limits of a session
+    FEATURE_WHOLE_RESULTS = 7,  // A request with `ack` has its result kept whole, and BYE has `release`
     FEATURE_START_NONCE = 7, // A member's generation keeps the nonce with which it has asked to be listed
 };
 

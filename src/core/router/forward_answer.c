@@ -150,6 +150,8 @@ s_finish (forward_t *self, forward_record_t *record, const reply_t *reply, bytes
                            "the user lost the lock permission while the request was waiting");
     else
         group_reply_raw (self, record->group, record->client_id, raw, !record->write);
+    if (raw.size > SESSION_RESULT_SMALL && record->session_owner == SESSION_OWNER_ROUTER)
+        release_note_result (self, &self->owned[record->partition].own[record->policy.blocks], raw.size, now);
     record_check_slow (self, record, reply->status, now);
     record_end (self, record, now);
 }

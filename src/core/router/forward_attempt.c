@@ -7,6 +7,7 @@
 bool
 session_prepare (forward_t *self, router_session_t *own)
 {
+    own->delivered = 0; // The write that needs the session carries an ack
     if (own->has_session && own->era == self->view->era)
         return true;
     if (!self->port.session (self->port.arg, own->session))

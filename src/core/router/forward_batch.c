@@ -517,6 +517,8 @@ batches_answer (forward_t *self, const reply_t *reply, bytes_t raw, uint64_t now
         forward_report_slow (self, group->client, item->op, s_elements (item), reply->status,
                              now - batch->opened_at);
     target_note_silence (self, batch->target, false, now);
+    if (raw.size > SESSION_RESULT_SMALL && item->writes)
+        release_note_result (self, &self->owned[item->partition].own[false], raw.size, now);
     group_reply_raw (self, group, item->client_id, raw, !item->writes);
     s_remove (self, item);
     group_settle (self, group, now);

@@ -12,6 +12,7 @@
 #include "history_sweep.h"
 #include "data/locks/lock.h"
 #include "data/entries/slab.h"
+#include "data/partition/dedup.h"
 #include "protocol/refusal.h"
 #include "protocol/status.h"
 #include "protocol/wire_impl.h"
@@ -213,7 +214,7 @@ struct forward_record {
     hash_link_t in_locks; // While it is a waiting LOCK that its client can resend
     session_write_t in_own; // While it is a write under the partition's own session
     partition_queue_t *order;
-    group_t *group;       // NULL for a POLL of this router,
+    group_t *group;       // NULL for a request of this router,
     record_done_fn *done; // which has these two instead
     void *owner;
     record_late_fn *late; // May be NULL
@@ -315,6 +316,7 @@ typedef struct {
     uint32_t era; // Of the session
     uint8_t session[SESSION_SIZE];
     TAILQ_HEAD (, session_write) writes; // Those without a reply, by ID
+    uint64_t delivered; // Bytes of the results that have arrived since its last write (forward_release.c)
 } router_session_t;
 
 typedef struct {
@@ -394,6 +396,7 @@ struct forward {
     uint64_t steps_mark;  // Shared by the steps under clients' sessions in this flush; 0: none so far
     uint64_t last_serial; // Of a record or an item of a batch
     uint64_t last_number; // Last number of a group, mark or own id
+    uint64_t release_at;  // When release_wake has work to do; 0: never
     uint32_t count, waiting, large_count;
     forward_scans_t scans;
     forward_batches_t batches;
@@ -479,6 +482,13 @@ void
 batches_split_all (forward_t *self);
 void
 batches_clear (forward_t *self);
+
+//  forward_release.c: notes a result above SESSION_RESULT_SMALL that has arrived under an own session.
+void
+release_note_result (forward_t *self, router_session_t *own, size_t size, uint64_t now);
+//  Acknowledges such results, if no write has done so. To be called while release_at is set.
+void
+release_wake (forward_t *self, uint64_t now);
 
 //  forward_attempt.c: creates or renews one of the router's own sessions if necessary. False: not possible.
 bool
@@ -607,6 +617,9 @@ typedef struct {
 } poll_request_t;
 forward_record_t *
 record_send_poll (forward_t *self, const poll_request_t *request, uint64_t now);
+//  Sends a request of this router, whose data is in self->body. Returns NULL if there is no room for it.
+forward_record_t *
+record_send_own (forward_t *self, const forward_record_t *model, record_kind_t kind);
 //  Sets its deadline, and the other times that follow from the options. Returns true if the request blocks.
 bool
 record_set_times (const forward_t *self, const group_t *group, const options_t *options, uint64_t now,

@@ -269,6 +269,21 @@ record_new (forward_t *self, group_t *group, const request_t *request, const opt
 }
 
 forward_record_t *
+record_send_own (forward_t *self, const forward_record_t *model, record_kind_t kind)
+{
+    const buf_t *data = &self->body;
+    forward_record_t *record = data->failed ? NULL : record_copy (self, model, data->size);
+    if (!record)
+        return NULL;
+    record_set_kind (record, kind);
+    memcpy (record->data, data->data, data->size);
+    if (record_place (self, record))
+        return record;
+    record_free (self, record);
+    return NULL;
+}
+
+forward_record_t *
 record_send_poll (forward_t *self, const poll_request_t *request, uint64_t now)
 {
     static const uint8_t nil = 0xc0;
@@ -294,15 +309,7 @@ record_send_poll (forward_t *self, const poll_request_t *request, uint64_t now)
                                      .pair_count = 1,
                                      .elements_size = elements_size,
                                      .pairs_size = data->size - elements_size };
-    forward_record_t *record = data->failed ? NULL : record_copy (self, &model, data->size);
-    if (!record)
-        return NULL;
-    record_set_kind (record, request->wait ? RECORD_INTERNAL_BLOCKING : RECORD_INTERNAL);
-    memcpy (record->data, data->data, data->size);
-    if (record_place (self, record))
-        return record;
-    record_free (self, record);
-    return NULL;
+    return record_send_own (self, &model, request->wait ? RECORD_INTERNAL_BLOCKING : RECORD_INTERNAL);
 }
 
 //  What it takes of its client's window: not more than the client counts (doc/reference/protocol.md, R43).

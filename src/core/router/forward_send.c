@@ -468,6 +468,8 @@ forward_turn (forward_t *self, uint64_t now)
     uint64_t next_split = self->batches.count ? batches_wake (self, now) : UINT64_MAX;
     forward_wake (self, now);
     forward_watch_turn (self, now);
+    if (self->release_at)
+        release_wake (self, now);
     s_flush (self, now); // A LOCK has already left its lane, so later requests in a batch must not go first
     if (!TAILQ_EMPTY (&self->batches.unsent)) {
         batches_send (self, now);
@@ -477,6 +479,8 @@ forward_turn (forward_t *self, uint64_t now)
     groups_turn (self, now);
     uint64_t next = sooner (s_until_first (&self->wakes, now), s_until_first (&self->watchers.timers, now));
     next = sooner (sooner (next, next_split), s_until_first (&self->watchers.feed_timers, now));
+    if (self->release_at)
+        next = sooner (next, self->release_at - now);
     if (!TAILQ_EMPTY (&self->due)) // Became due during the flush
         next = 0;
     if (!TAILQ_EMPTY (&self->replying)) {

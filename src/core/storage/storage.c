@@ -180,6 +180,7 @@ s_clear_collections (storage_t *self)
     buf_clear (&self->companions->due.garbage);
     write_set_clear (self);
     dedup_spare_clear (&self->spare_result);
+    large_results_clear (&self->large_results);
     claims_clear (self);
 }
 

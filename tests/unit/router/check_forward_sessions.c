@@ -5,6 +5,7 @@
 
 #include "lib/net.h"
 #include "base/mem.h"
+#include "protocol/feature.h"
 #include "protocol/status.h"
 
 //  The options of the first record in the last body.
@@ -82,6 +83,67 @@ TEST (acknowledged_is_what_was_answered_and_no_more)
     options = s_sent_options (&request);
     ck_assert_uint_eq (options.ack, request.id);
     net_answered ("bob", 3, ZGRID_OK, 3);
+}
+
+static void
+s_remove_value (uint64_t id, uint32_t size)
+{
+    net->value_sizes[3] = size;
+    net_ask (id, OP_GETDEL, 3, 0);
+    owners_run (net);
+    ck_assert_uint_eq (owners_answer (net, "ann", id)->status, ZGRID_OK);
+}
+
+TEST_LOOP (an_idle_session_acknowledges_a_large_result, 0, 2)
+{
+    request_t write, release;
+    s_remove_value (1, 100000);
+    options_t written = s_sent_options (&write);
+    uint8_t session[SESSION_SIZE];
+    memcpy (session, written.session.bytes.data, SESSION_SIZE);
+    net->lose_requests = (uint32_t) _i;
+    owners_pass (net, 2000);
+    options_t options = s_sent_options (&release);
+    ck_assert_uint_eq (release.op, OP_BYE);
+    ck_assert (options.given & OPT_release);
+    ck_assert_mem_eq (options.session.bytes.data, session, SESSION_SIZE);
+    ck_assert_uint_gt (net->acked[0][3], write.id);
+    ck_assert_uint_eq (net->records, 2);
+    net_all_gone ();
+}
+
+TEST (the_acknowledgment_does_not_cover_an_unanswered_write)
+{
+    request_t request;
+    net->lose_replies = 1;
+    owners_ask (net, "bob", 1, OP_INCR, 3, 1, NULL);
+    owners_run (net);
+    s_sent_options (&request);
+    s_remove_value (1, 100000);
+    owners_pass (net, 20);
+    ck_assert_uint_eq (net->acked[0][3], request.id);
+    owners_pass (net, 2000);
+    net_answered ("bob", 1, ZGRID_OK, 1);
+}
+
+TEST (nothing_extra_is_sent_for_a_small_result_or_a_busy_session)
+{
+    s_remove_value (1, 100000);
+    s_remove_value (2, 1000);
+    owners_pass (net, 100);
+    ck_assert_uint_eq (net->records, 2);
+}
+
+//  An older primary would not understand the option `release`.
+TEST (nothing_extra_is_sent_before_the_cluster_is_upgraded)
+{
+    net_tear_down ();
+    net = owners_new (&(forward_config_t) { 0 });
+    net->level = FEATURE_WHOLE_RESULTS - 1;
+    owners_publish (net);
+    s_remove_value (1, 100000);
+    owners_pass (net, 100);
+    ck_assert_uint_eq (net->records, 1);
 }
 
 TEST (without_a_session_no_write_goes_out)

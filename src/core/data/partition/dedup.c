@@ -380,6 +380,46 @@ dedup_record_with_spare (dedup_t *self, const request_key_t *request, uint64_t s
     return is_recorded;
 }
 
+bytes_t
+dedup_status_only (uint64_t id, unsigned status, uint8_t room[SESSION_RESULT_INLINE])
+{
+    buf_t result = { .data = room, .room = SESSION_RESULT_INLINE };
+    wire_reply (&result, id, status, value_nil (), 0, &(meta_t) { .given = META_dropped });
+    return buf_bytes (&result);
+}
+
+//  Where a request is stored. `done` is NULL if it is not known.
+typedef struct {
+    session_table_t *table;
+    session_t *session;
+    session_request_t *done;
+} s_place_t;
+
+static s_place_t
+s_locate (dedup_t *self, const uint8_t session[SESSION_SIZE], uint64_t id)
+{
+    s_place_t place = { .table = s_find_table (self, dedup_era (session)) };
+    if (!place.table || !(place.session = session_table_find (place.table, session)))
+        return place;
+    uint32_t at = s_search (place.session, id);
+    if (at < place.session->first + place.session->count && place.session->done[at].id == id)
+        place.done = &place.session->done[at];
+    return place;
+}
+
+void
+dedup_drop_result (dedup_t *self, const uint8_t session[SESSION_SIZE], uint64_t id)
+{
+    const s_place_t place = s_locate (self, session, id);
+    if (!place.done || place.done->size <= SESSION_RESULT_INLINE)
+        return;
+    place.session->results -= place.done->size;
+    place.table->bytes -= place.done->size;
+    self->bytes -= place.done->size;
+    mem_free (place.done->result.block);
+    place.done->size = 0;
+}
+
 bool
 dedup_has_older (const dedup_t *self, uint32_t era)
 {
@@ -427,6 +467,16 @@ s_decode_request (bytes_t *encoded, uint64_t *id, s_outcome_t *done)
     return true;
 }
 
+//  What stands in for a result that the other replica will never get.
+static bytes_t
+s_substitute (const session_request_t *done, uint8_t room[SESSION_RESULT_INLINE])
+{
+    mp_reader_t reader = mp_of (s_result (done));
+    reply_t reply;
+    bool has_failed = wire_next_reply (&reader, &reply) == WIRE_RECORD && reply.status != ZGRID_OK;
+    return has_failed ? dedup_status_only (done->id, reply.status, room) : bytes_of (NULL, 0);
+}
+
 static void
 s_encode (void *arg, linear_link_t *link)
 {
@@ -446,7 +496,11 @@ s_encode (void *arg, linear_link_t *link)
         const session_request_t *done = &session->done[session->first + at];
         bool fits = s_is_within_limits (results, done->size);
         results += fits ? done->size : 0;
-        s_encode_request (done->id, done->seq, fits ? s_result (done) : bytes_of (NULL, 0), encoder->out);
+        uint8_t room[SESSION_RESULT_INLINE];
+        bytes_t result = fits               ? s_result (done)
+                         : encoder->omitted ? bytes_of (NULL, 0)
+                                            : s_substitute (done, room);
+        s_encode_request (done->id, done->seq, result, encoder->out);
         request.id = done->id;
         if (!fits && encoder->omitted)
             buf_add (encoder->omitted, &request, sizeof request);
@@ -541,20 +595,16 @@ dedup_results_are_sound (bytes_t encoded)
 static bool
 s_add_result (dedup_t *self, const request_key_t *request, s_outcome_t done)
 {
-    session_table_t *table = s_find_table (self, dedup_era (request->session));
-    session_t *session = table ? session_table_find (table, request->session) : NULL;
-    uint32_t at = session ? s_search (session, request->id) : 0;
-    if (!session || at == session->first + session->count)
-        return true;
-    session_request_t *known = &session->done[at];
-    if (known->id != request->id || known->seq != done.seq || known->size
-        || session->results + done.result.size > SESSION_TOTAL_MAX)
+    const s_place_t place = s_locate (self, request->session, request->id);
+    session_request_t *known = place.done;
+    if (!known || known->seq != done.seq || known->size
+        || place.session->results + done.result.size > SESSION_TOTAL_MAX)
         return true;
     if (!s_keep_result (known, done.result, NULL))
         return false;
     size_t allocated = known->size > SESSION_RESULT_INLINE ? known->size : 0;
-    session->results += known->size;
-    table->bytes += allocated;
+    place.session->results += known->size;
+    place.table->bytes += allocated;
     self->bytes += allocated;
     return true;
 }

@@ -16,7 +16,8 @@
 #define SESSION_WINDOW 65536           // Unacknowledged requests per session and partition
 #define SESSION_ENDED UINT64_MAX       // As an ack, it ends the session
 #define SESSION_RESULT_INLINE 24       // Results up to this size are always stored
-#define SESSION_RESULT_MAX 65536       // Larger results are not stored
+#define SESSION_RESULT_SMALL 256       // Results up to this size are not worth freeing before their requests
+#define SESSION_RESULT_MAX 65536       // Larger results are stored only by dedup_record_whole
 #define SESSION_RESULTS_MAX (1u << 20) // Of all results of one session
 #define SESSION_TOTAL_MAX (3840u << 20) // Including whole results, so that the sum fits in 32 bits
 
@@ -110,6 +111,15 @@ dedup_record (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t
 //  size. A primary refuses such requests before a session can exceed SESSION_TOTAL_MAX.
 bool
 dedup_record_whole (dedup_t *self, const request_key_t *request, uint64_t seq, bytes_t result);
+
+//  A request without a result is replayed as OK. So a failure whose result might not be kept is recorded as
+//  its status alone, which fits in `room` and is kept even when memory is full.
+bytes_t
+dedup_status_only (uint64_t id, unsigned status, uint8_t room[SESSION_RESULT_INLINE]);
+
+//  Frees the result of a request that its client has acknowledged elsewhere. The request stays known.
+void
+dedup_drop_result (dedup_t *self, const uint8_t session[SESSION_SIZE], uint64_t id);
 
 //  A primary cannot undo a request whose result it fails to store. So it sets memory aside beforehand, which
 //  the result takes if its own allocation fails. Initialize with zeros.

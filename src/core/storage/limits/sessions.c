@@ -2,8 +2,11 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "sessions.h"
 
+#include <sys/param.h>
+
 #include "data/collections/collection.h"
 #include "data/partition/intent.h"
+#include "protocol/feature.h"
 #include "protocol/size_ceilings.h"
 #include "storage/commit/replicated_log.h"
 #include "limits_impl.h"
@@ -64,8 +67,29 @@ sessions_admit (const op_context_t *call)
 }
 
 static bool
-s_keeps_whole_result (const request_t *request)
+s_keeps_every_result (const op_context_t *call)
 {
+    return call->request_key.ack && storage_level (call->storage) >= FEATURE_WHOLE_RESULTS;
+}
+
+bool
+sessions_keep_whole (const op_context_t *call)
+{
+    return call->keeps_result || s_keeps_every_result (call);
+}
+
+bool
+sessions_returns_value (const op_context_t *call)
+{
+    return op_has_trait (call->request->op, TRAIT_SHOWS) || call->options.given & OPT_get;
+}
+
+static bool
+s_may_keep_large_result (const op_context_t *call)
+{
+    const request_t *request = call->request;
+    if (sessions_returns_value (call))
+        return s_keeps_every_result (call);
     if (!op_has_trait (request->op, TRAIT_COLLECTION))
         return op_has_trait (request->op, TRAIT_POPS);
     const collection_command_t *command = collection_command_of (request->value);
@@ -75,17 +99,20 @@ s_keeps_whole_result (const request_t *request)
 bool
 sessions_admit_result (const op_context_t *call)
 {
-    if (!s_keeps_whole_result (call->request))
+    if (!s_may_keep_large_result (call))
         return true;
-    const dedup_backlog_t backlog = dedup_backlog (&call->partition->sessions, &call->request_key);
-    //  A client cannot acknowledge later requests before this one is answered, so refusing it would deadlock.
-    if (!backlog.has_earlier)
-        return backlog.bytes + entry_size_max (KEY_CEILING, VALUE_CEILING) <= SESSION_TOTAL_MAX;
-    if (backlog.bytes < SESSIONS_BACKLOG_MIN)
+    const dedup_backlog_t here = dedup_backlog (&call->partition->sessions, &call->request_key);
+    const dedup_backlog_t all = large_results_backlog (&call->storage->large_results, &call->request_key);
+    if (here.bytes + entry_size_max (KEY_CEILING, VALUE_CEILING) > SESSION_TOTAL_MAX)
+        return false;
+    //  A client cannot acknowledge later requests before this one is answered, so waiting for that would
+    //  deadlock.
+    uint64_t bytes = MAX (here.has_earlier ? here.bytes : 0, all.has_earlier ? all.bytes : 0);
+    if (bytes < SESSIONS_BACKLOG_MIN)
         return true;
     //  One session must leave at least half of the free memory to the others.
-    return backlog.bytes < S_BACKLOG_MAX
-           && metadata_excess (call->storage, limits_bytes_left (call->storage), backlog.bytes) == 0;
+    return bytes < S_BACKLOG_MAX
+           && metadata_excess (call->storage, limits_bytes_left (call->storage), bytes) == 0;
 }
 
 //  Returns false if the partition cannot take a log entry now.
@@ -111,6 +138,7 @@ sessions_expire (storage_t *self, uint64_t now)
         return false;
     bool must_wait = false;
     self->cluster.now = now;
+    large_results_raise_floor (&self->large_results, view->era - 1);
     for (uint32_t local = 0; local < self->local_partitions; local++) {
         partition_t *part = &self->partitions[local];
         if (view->parts[part->id].primary == self->cluster.self

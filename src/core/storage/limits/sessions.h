@@ -14,11 +14,36 @@ sessions_is_current (const op_context_t *call, const uint8_t session[SESSION_SIZ
 bool
 sessions_admit (const op_context_t *call);
 
-//  A session can always hold this many bytes of results in a partition.
+//  True if a retry of this call gets its result whatever its size. Without an ack that is limited to pops,
+//  because a client that never sends one would fill the memory with old values.
+bool
+sessions_keep_whole (const op_context_t *call);
+
+//  True if the reply to this write can contain the value that its key has had.
+bool
+sessions_returns_value (const op_context_t *call);
+
+//  Applies a request's ack to the large results in the storage actor's other partitions.
+static inline void
+sessions_note_ack (storage_t *self, const request_key_t *request)
+{
+    if (!large_results_is_empty (&self->large_results))
+        large_results_acknowledge (&self->large_results, request);
+}
+
+//  To be called before a result is recorded whole.
+static inline void
+sessions_note_result (storage_t *self, partition_t *part, const request_key_t *request, size_t size)
+{
+    if (size > SESSION_RESULT_SMALL)
+        large_results_add (&self->large_results, &part->sessions, request, size);
+}
+
+//  A session can always hold this many bytes of results in a storage actor.
 #define SESSIONS_BACKLOG_MIN (128u << 20)
 
 //  False if the call might add a result that has to be kept whole, and its session holds too many already.
-//  The call must then wait for an ack, because a popped element would be lost together with its reply.
+//  The call must then wait for an ack, because a removed value would be lost together with its reply.
 bool
 sessions_admit_result (const op_context_t *call);
 

@@ -3,6 +3,7 @@
 #ifndef STORAGE_STATE_H_INCLUDED
 #define STORAGE_STATE_H_INCLUDED
 
+#include "data/partition/large_results.h"
 #include "data/partition/partition.h"
 #include "data/entries/access_clock.h"
 #include "data/watches/map_history.h"
@@ -75,6 +76,7 @@ struct storage {
         uint64_t id, until;
     } archive_follower; // The backup that reads the partitions' changes, and when another one may take over
     dedup_spare_t spare_result; // Shared by the sessions of all partitions
+    large_results_t large_results;
     //  Each layer defines its state itself, so adding a field there concerns no other layer.
     struct parking *parking;
     struct capture *capture;

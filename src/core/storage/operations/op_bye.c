@@ -4,7 +4,8 @@
 #include "monitoring/statistics/stats.h"
 
 //  The end of a session is recorded like any result, but with an ack that covers every request. Replicas of
-//  all releases understand that. An unknown session is not recorded, so BYE cannot fill the memory.
+//  all releases understand that. An unknown session is not recorded, so BYE cannot fill the memory. With
+//  `release`, the request's own ack is recorded instead, and the session stays open.
 void
 op_bye (op_context_t *call)
 {
@@ -27,10 +28,13 @@ op_bye (op_context_t *call)
     }
     call->has_session = dedup_is_open (&call->partition->sessions, call->request_key.session);
     call->request_key.id = 0;
-    call->request_key.ack = SESSION_ENDED;
+    bool ends = !(options->given & OPT_release);
+    if (ends)
+        call->request_key.ack = SESSION_ENDED;
+    call->has_session = call->has_session && call->request_key.ack != 0;
     call->forgets_result = true;
     call->saw = call->partition->sequence;
     call_answer (call, ZGRID_OK, value_nil (), 0);
     call_finish (call);
-    self->stats->sessions_ended += call->partition->sequence != call->before;
+    self->stats->sessions_ended += ends && call->partition->sequence != call->before;
 }

@@ -16,6 +16,8 @@
 #include "storage/commit/write_set.h"
 #include "operations.h"
 
+#define S_REPLY_HEAD 64 // Enough for everything in a reply except its value
+
 //  Remaining milliseconds, -1 without a TTL. A key that an intent has locked may outlive its deadline.
 static int64_t
 s_ttl (const op_context_t *call)
@@ -32,7 +34,8 @@ s_version (const op_context_t *call)
     return call->place.entry ? entry_version (call->place.entry) : 0;
 }
 
-//  The present value for a reply: nil if absent; an attachment if requested and there is room.
+//  The present value for a reply: nil if absent; an attachment if requested and there is room. A session
+//  records only the reply itself, so a retry would find a reference to an attachment that is not there.
 static value_t
 s_present (op_context_t *call)
 {
@@ -41,7 +44,7 @@ s_present (op_context_t *call)
     request_batch_t *batch = call->batch;
     bytes_t value = entry_value (call->place.entry);
     if (!(call->options.given & OPT_attach) || value.size < call->options.attach
-        || batch->attached_count == batch->attached_room)
+        || batch->attached_count == batch->attached_room || call->has_session)
         return value_bytes (value);
     if (!buf_reserve (batch->attached, value.size)) {
         batch->attached->failed = false;
@@ -224,6 +227,14 @@ s_conditions (const op_context_t *call)
     return ZGRID_OK;
 }
 
+//  A retry needs the value that is about to be replaced or removed. Returns false after refusing the request.
+static bool
+s_reserve_old_value (op_context_t *call)
+{
+    return call->grouped || call_reserve_result (call, entry_value (call->place.entry).size + S_REPLY_HEAD)
+           || call_refuse_no_memory (call);
+}
+
 //  Copies the old value before it is overwritten, because the reply has it together with the new version.
 static void
 s_store_and_reply (op_context_t *call, bytes_t value, uint64_t deadline, bool past, bool show_old)
@@ -231,6 +242,8 @@ s_store_and_reply (op_context_t *call, bytes_t value, uint64_t deadline, bool pa
     value_t old = value_nil ();
     buf_t *scratch = &call->storage->scratch;
     if (show_old && call->place.entry) {
+        if (!s_reserve_old_value (call))
+            return;
         bytes_t present = entry_value (call->place.entry);
         buf_reset (scratch);
         buf_add (scratch, present.data, present.size);
@@ -385,8 +398,10 @@ op_getdel (op_context_t *call)
         call_answer (call, ZGRID_NOTFOUND, value_nil (), 0);
         return;
     }
+    if (!s_reserve_old_value (call))
+        return;
     //  The reply copies the value before the entry is removed; if that fails, the entry stays
-    if (!buf_reserve (call->out, entry_size (call->place.entry) + 64)) {
+    if (!buf_reserve (call->out, entry_size (call->place.entry) + S_REPLY_HEAD)) {
         call->out->failed = false;
         call_refuse_no_memory (call);
         return;

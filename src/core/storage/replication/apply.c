@@ -5,6 +5,7 @@
 #include "data/partition/intent.h"
 #include "protocol/companion_name.h"
 #include "data/tree/pages.h"
+#include "storage/limits/sessions.h"
 #include "storage/limits/storage_maps.h"
 #include "storage/maps/accepted_sizes.h"
 #include "monitoring/statistics/stats.h"
@@ -289,6 +290,16 @@ s_first_intent (log_entry_t decoded)
     return log_entry_next (&decoded, &change) ? change.key : bytes_of (NULL, 0);
 }
 
+static bool
+s_record_request (storage_t *self, partition_t *part, const log_entry_t *entry, uint64_t seq)
+{
+    sessions_note_ack (self, &entry->request);
+    if (!entry->whole_result)
+        return dedup_record (&part->sessions, &entry->request, seq, entry->result);
+    sessions_note_result (self, part, &entry->request, entry->result.size);
+    return dedup_record_whole (&part->sessions, &entry->request, seq, entry->result);
+}
+
 bool
 replica_apply_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t seq, uint64_t now)
 {
@@ -352,7 +363,5 @@ replica_apply_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t
         if (change.watched)
             history_recorder_add (&recorder, &change);
     }
-    return !decoded.has_session
-           || (decoded.whole_result ? dedup_record_whole : dedup_record) (&part->sessions, &decoded.request,
-                                                                          seq, decoded.result);
+    return !decoded.has_session || s_record_request (self, part, &decoded, seq);
 }

@@ -6,6 +6,7 @@
 
 #include "base/text/args.h"
 #include "monitoring/statistics/stats.h"
+#include "storage/limits/sessions.h"
 
 void
 call_answer (op_context_t *call, unsigned status, value_t value, uint64_t version)
@@ -280,7 +281,8 @@ call_has_collections (op_context_t *call)
 bool
 call_reserve_result (op_context_t *call, size_t size)
 {
-    if (!call->has_session || call->forgets_result || (size > SESSION_RESULT_MAX && !call->keeps_result))
+    if (!call->has_session || call->forgets_result
+        || (size > SESSION_RESULT_MAX && !sessions_keep_whole (call)))
         return true;
     call->result_room = size;
     return dedup_spare_reserve (&call->storage->spare_result, size)

@@ -41,7 +41,7 @@ typedef struct op_context {
     bool moves_oversize;    // It is an EXEC with the option `oversize` (request_limits.h)
     bool frees;             // It frees space, so a full disk does not prevent it
     bool is_quiet;          // The change does not concern the requests that wait for its key
-    bool keeps_result;      // A retry needs the result whatever its size, because it cannot be read again
+    bool keeps_result;      // It pops, so its result is kept whole even without an ack (sessions.h)
     bool forgets_result;    // A retry rebuilds the result, so it is not recorded
     uint8_t command;        // The cause of the changes, if it is not the operation (LOG_CAUSE_COLLECTION)
     uint8_t type;           // For call_open: the collection_type_t of the value

@@ -127,6 +127,7 @@ s_accept_session (op_context_t *call)
     if (call->request_key.ack == SESSION_ENDED) // Only BYE ends a session
         call->request_key.ack--;
     call->has_session = true;
+    sessions_note_ack (call->storage, &call->request_key);
     return true;
 }
 
@@ -161,7 +162,9 @@ s_is_new (op_context_t *call)
                 return session_refuse_full (
                     call, REFUSAL_NO_ROOM_FOR_SESSION,
                     "memory is too full for another session; reuse clients or raise memory.limit");
-            if (done.stored >= SESSIONS_BACKLOG_MIN && !sessions_admit_result (call))
+            if ((done.stored >= SESSIONS_BACKLOG_MIN
+                 || !large_results_is_empty (&call->storage->large_results))
+                && !sessions_admit_result (call))
                 return session_refuse_full (
                     call, REFUSAL_NEEDS_ACK,
                     "the session has too many bytes of unacknowledged results; send `ack`");
@@ -543,17 +546,6 @@ s_is_decided (const op_context_t *call)
            || status == ZGRID_REPLACED || session_records_refusal (status);
 }
 
-//  A result that is missing from the session is replayed as OK. So a failure whose result might not be kept
-//  is recorded as its status alone, which takes at most 23 bytes and is kept even when memory is full.
-static bytes_t
-s_status_only (const op_context_t *call, uint8_t room[SESSION_RESULT_INLINE])
-{
-    buf_t result = { .data = room, .room = SESSION_RESULT_INLINE };
-    wire_reply (&result, call->request->id, call->status, value_nil (), 0,
-                &(meta_t) { .given = META_dropped });
-    return buf_bytes (&result);
-}
-
 bool
 call_can_log_result (const op_context_t *call, size_t size)
 {
@@ -561,6 +553,26 @@ call_can_log_result (const op_context_t *call, size_t size)
     bool has_ceiling = storage_level (call->storage) >= FEATURE_ACCEPTED_SIZES;
     return logged + size
            <= (has_ceiling ? VALUE_CEILING : accepted_value_max (call->storage)) + S_ENTRY_SLACK;
+}
+
+//  A failure must not be recorded without its result, because a retry would take it for a success.
+static bool
+s_can_keep_failure (op_context_t *call, size_t size, bool whole)
+{
+    if (session_records_refusal (call->status) || size == 0)
+        return false;
+    return dedup_has_room (&call->partition->sessions, &call->request_key, size)
+           || (whole && sessions_returns_value (call)
+               && dedup_spare_reserve (&call->storage->spare_result, size));
+}
+
+//  On a full disk, the values of a few GETDELs could use up the reserve that all deletions depend on. Such a
+//  result is then kept only in the primary's memory.
+static bool
+s_spares_reserve (const op_context_t *call, bytes_t result)
+{
+    return result.size > SESSION_RESULT_MAX && call->storage->logs.halt == HALT_FULL && !call->keeps_result
+           && call->status == ZGRID_OK;
 }
 
 //  Replication 5, rule 3: failed conditions are recorded as well, or a late duplicate might succeed.
@@ -583,7 +595,8 @@ s_record (op_context_t *call)
         part->sequence++;
     bytes_t result = bytes_of (call->out->data + call->out_at, call->out->size - call->out_at);
     buf_t *log = oplog_bytes (&part->log);
-    bool whole = call->keeps_result && call_can_log_result (call, result.size);
+    bool whole = result.size > SESSION_RESULT_INLINE && sessions_keep_whole (call)
+                 && call_can_log_result (call, result.size);
     bool fits = (whole || result.size <= SESSION_RESULT_MAX) && !call->forgets_result;
     if ((call->grouped || whole) && call->open && fits
         && oplog_extend (&part->log, LOG_ENTRY_SESSION_HEAD + result.size))
@@ -591,17 +604,18 @@ s_record (op_context_t *call)
     if (!fits || (call->open && result.size > call->result_room))
         result = bytes_of (NULL, 0);
     uint8_t room[SESSION_RESULT_INLINE];
-    if (call->status != ZGRID_OK
-        && (session_records_refusal (call->status) || !result.size
-            || !dedup_has_room (&part->sessions, &call->request_key, result.size))
+    if (call->status != ZGRID_OK && !s_can_keep_failure (call, result.size, whole)
         && (!call->open || oplog_extend (&part->log, LOG_ENTRY_SESSION_HEAD + sizeof room)))
-        result = s_status_only (call, room);
+        result = dedup_status_only (call->request->id, call->status, room);
     if (call->open) {
-        log_entry_session (log, call->entry_at, &call->request_key, result);
+        log_entry_session (log, call->entry_at, &call->request_key,
+                           s_spares_reserve (call, result) ? bytes_of (NULL, 0) : result);
         if (whole)
             log_entry_keep_result (log, call->entry_at);
         s_close (call);
     }
+    if (whole)
+        sessions_note_result (call->storage, part, &call->request_key, result.size);
     dedup_record_with_spare (&part->sessions, &call->request_key, part->sequence, result, whole,
                              &call->storage->spare_result);
 }

@@ -1,9 +1,10 @@
-//  check_session_replies: a pop either repeats its element for a retry, or is refused until the next ack.
+//  check_session_replies: a write that removes data either repeats it for a retry, or waits for an ack.
 //  SPDX-License-Identifier: MPL-2.0
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
 #include "data/partition/session_table.h"
+#include "protocol/feature.h"
 #include "storage/limits/sessions.h"
 
 static copies_t s_copies;
@@ -57,6 +58,64 @@ s_teardown (void)
 }
 
 TEST_CASE ("session_replies", .teardown = s_teardown, .timeout = TEST_TIMEOUT);
+
+//  Stores a value that exceeds the usual limit for results, and removes it with request 2.
+static void
+s_remove_large_value (halt_t halt)
+{
+    static char s_value[2 * SESSION_RESULT_MAX];
+    memset (s_value, 'v', sizeof s_value - 1);
+    copies_ask (&s_copies, 0, &(copies_ask_t) { .op = OP_PUT, .key = "k", .value = s_value, .id = 1 });
+    copies_pump (&s_copies);
+    storage_halt (s_copies.storage[0], halt, s_copies.now);
+    for (int attempt = 0; attempt < 2; attempt++) {
+        s_copies.reply_count = 0;
+        copies_ask (&s_copies, 0,
+                    &(copies_ask_t) { .op = OP_GETDEL, .key = "k", .session = 1, .id = 2, .ack = 2 });
+        copies_run (&s_copies, 100);
+        ck_assert_uint_eq (copies_reply (&s_copies, 2)->status, ZGRID_OK);
+    }
+}
+
+static bool
+s_holds_value (int member)
+{
+    return s_copies.storage[member]->partitions->sessions.bytes > SESSION_RESULT_MAX;
+}
+
+TEST (every_replica_keeps_a_removed_value_until_its_ack)
+{
+    storage_config_t config = rig_config (1, 1);
+    copies_open_settled (&s_copies, 2, 2, &config);
+    s_remove_large_value (HALT_NONE);
+    ck_assert (!copies_reply (&s_copies, 2)->dropped);
+    ck_assert (s_holds_value (0) && s_holds_value (1));
+    ck_assert_uint_eq (s_update ("RPUSH", S_ELEMENT, 3, 3), ZGRID_OK);
+    copies_run (&s_copies, 100);
+    for (int member = 0; member < 2; member++)
+        ck_assert (!s_holds_value (member)
+                   && large_results_is_empty (&s_copies.storage[member]->large_results));
+}
+
+TEST (a_full_disk_does_not_spend_its_reserve_on_a_removed_value)
+{
+    storage_config_t config = rig_config (1, 1);
+    copies_open_settled (&s_copies, 2, 2, &config);
+    s_remove_large_value (HALT_FULL);
+    ck_assert (!copies_reply (&s_copies, 2)->dropped);
+    ck_assert (!s_holds_value (1));
+}
+
+//  Older members would neither copy such a result nor free it.
+TEST (a_cluster_that_is_not_upgraded_yet_drops_a_removed_value)
+{
+    storage_config_t config = rig_config (1, 1);
+    copies_open (&s_copies, 2, 2, &config);
+    s_copies.view->level = FEATURE_WHOLE_RESULTS - 1;
+    copies_publish (&s_copies, -1);
+    s_remove_large_value (HALT_NONE);
+    ck_assert (copies_reply (&s_copies, 2)->dropped);
+}
 
 TEST (a_large_backlog_keeps_popped_elements_while_memory_is_plentiful)
 {

@@ -1,0 +1,141 @@
+//  large_results: see large_results.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "large_results.h"
+
+#include <sys/queue.h>
+
+#include "base/hash.h"
+#include "base/mem.h"
+
+typedef struct s_result {
+    STAILQ_ENTRY (s_result) place;
+    dedup_t *sessions;
+    uint64_t id;
+    size_t size;
+} s_result_t;
+
+typedef struct {
+    linear_link_t link;
+    uint8_t id[SESSION_SIZE];
+    uint64_t bytes;
+    STAILQ_HEAD (, s_result) results; // In the order in which they were added. Never empty
+} s_session_t;
+
+static uint64_t
+s_hash (const uint8_t id[SESSION_SIZE])
+{
+    return hash_mix (bytes_load8 (id + SESSION_SIZE - 8));
+}
+
+static uint64_t
+s_hash_of (const linear_link_t *link)
+{
+    return s_hash (((const s_session_t *) link)->id);
+}
+
+static s_session_t *
+s_find (const large_results_t *self, const uint8_t id[SESSION_SIZE])
+{
+    linear_link_t *link = linear_table_find (&self->by_session, s_hash (id));
+    while (link && memcmp (((s_session_t *) link)->id, id, SESSION_SIZE) != 0)
+        link = link->next;
+    return (s_session_t *) link;
+}
+
+//  Returns NULL if out of memory.
+static s_session_t *
+s_find_or_add (large_results_t *self, const uint8_t id[SESSION_SIZE])
+{
+    s_session_t *session = s_find (self, id);
+    if (session)
+        return session;
+    if (!linear_table_reserve (&self->by_session, s_hash_of)
+        || !(session = mem_alloc_zero (1, sizeof *session)))
+        return NULL;
+    memcpy (session->id, id, SESSION_SIZE);
+    STAILQ_INIT (&session->results);
+    linear_table_add (&self->by_session, &session->link);
+    return session;
+}
+
+void
+large_results_add (large_results_t *self, dedup_t *sessions, const request_key_t *request, size_t size)
+{
+    if (request->ack == 0 || dedup_era (request->session) < self->floor
+        || dedup_has_room (sessions, request, size))
+        return;
+    s_result_t *result = mem_alloc (sizeof *result);
+    s_session_t *session = result ? s_find_or_add (self, request->session) : NULL;
+    if (!session) {
+        mem_free (result);
+        return;
+    }
+    *result = (s_result_t) { .sessions = sessions, .id = request->id, .size = size };
+    STAILQ_INSERT_TAIL (&session->results, result, place);
+    session->bytes += size;
+}
+
+//  Returns false if that was the last result, in which case the session is gone too.
+static bool
+s_forget_first (large_results_t *self, s_session_t *session)
+{
+    s_result_t *first = STAILQ_FIRST (&session->results);
+    STAILQ_REMOVE_HEAD (&session->results, place);
+    session->bytes -= first->size;
+    mem_free (first);
+    if (!STAILQ_EMPTY (&session->results))
+        return true;
+    linear_table_remove (&self->by_session, &session->link);
+    mem_free (session);
+    return false;
+}
+
+void
+large_results_acknowledge (large_results_t *self, const request_key_t *request)
+{
+    //  BYE ends a session in one partition, and says nothing about the others.
+    s_session_t *session = request->ack == SESSION_ENDED ? NULL : s_find (self, request->session);
+    for (bool has_more = session != NULL; has_more; has_more = s_forget_first (self, session)) {
+        const s_result_t *first = STAILQ_FIRST (&session->results);
+        if (first->id >= request->ack)
+            return;
+        dedup_drop_result (first->sessions, request->session, first->id);
+    }
+}
+
+dedup_backlog_t
+large_results_backlog (const large_results_t *self, const request_key_t *request)
+{
+    const s_session_t *session = s_find (self, request->session);
+    if (!session)
+        return (dedup_backlog_t) { 0, false };
+    return (dedup_backlog_t) { session->bytes, STAILQ_FIRST (&session->results)->id < request->id };
+}
+
+static void
+s_forget_if_old (void *arg, linear_link_t *link)
+{
+    large_results_t *self = arg;
+    s_session_t *session = (s_session_t *) link;
+    if (self->floor == UINT32_MAX || dedup_era (session->id) < self->floor)
+        while (s_forget_first (self, session)) {
+        }
+}
+
+void
+large_results_raise_floor (large_results_t *self, uint32_t era)
+{
+    if (era <= self->floor)
+        return;
+    self->floor = era;
+    for (uint64_t position = 0; position < LINEAR_TABLE_END && !large_results_is_empty (self);)
+        position = linear_table_visit (&self->by_session, position, LINEAR_TABLE_END, s_forget_if_old, self);
+}
+
+void
+large_results_clear (large_results_t *self)
+{
+    large_results_raise_floor (self, UINT32_MAX);
+    linear_table_clear (&self->by_session);
+    self->floor = 0;
+}
