@@ -6,7 +6,6 @@
 
 #include "data/collections/collection.h"
 #include "data/partition/intent.h"
-#include "protocol/feature.h"
 #include "protocol/size_ceilings.h"
 #include "storage/commit/replicated_log.h"
 #include "limits_impl.h"
@@ -66,18 +65,6 @@ sessions_admit (const op_context_t *call)
     return false;
 }
 
-static bool
-s_keeps_every_result (const op_context_t *call)
-{
-    return call->request_key.ack && storage_level (call->storage) >= FEATURE_WHOLE_RESULTS;
-}
-
-bool
-sessions_keep_whole (const op_context_t *call)
-{
-    return call->keeps_result || s_keeps_every_result (call);
-}
-
 bool
 sessions_returns_value (const op_context_t *call)
 {
@@ -89,7 +76,7 @@ s_may_keep_large_result (const op_context_t *call)
 {
     const request_t *request = call->request;
     if (sessions_returns_value (call))
-        return s_keeps_every_result (call);
+        return call_keeps_whole_result (call);
     if (!op_has_trait (request->op, TRAIT_COLLECTION))
         return op_has_trait (request->op, TRAIT_POPS);
     const collection_command_t *command = collection_command_of (request->value);

@@ -14,11 +14,6 @@ sessions_is_current (const op_context_t *call, const uint8_t session[SESSION_SIZ
 bool
 sessions_admit (const op_context_t *call);
 
-//  True if a retry of this call gets its result whatever its size. Without an ack that is limited to pops,
-//  because a client that never sends one would fill the memory with old values.
-bool
-sessions_keep_whole (const op_context_t *call);
-
 //  True if the reply to this write can contain the value that its key has had.
 bool
 sessions_returns_value (const op_context_t *call);

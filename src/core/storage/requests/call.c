@@ -6,7 +6,7 @@
 
 #include "base/text/args.h"
 #include "monitoring/statistics/stats.h"
-#include "storage/limits/sessions.h"
+#include "protocol/feature.h"
 
 void
 call_answer (op_context_t *call, unsigned status, value_t value, uint64_t version)
@@ -279,10 +279,17 @@ call_has_collections (op_context_t *call)
 }
 
 bool
+call_keeps_whole_result (const op_context_t *call)
+{
+    return call->keeps_result
+           || (call->request_key.ack && storage_level (call->storage) >= FEATURE_WHOLE_RESULTS);
+}
+
+bool
 call_reserve_result (op_context_t *call, size_t size)
 {
     if (!call->has_session || call->forgets_result
-        || (size > SESSION_RESULT_MAX && !sessions_keep_whole (call)))
+        || (size > SESSION_RESULT_MAX && !call_keeps_whole_result (call)))
         return true;
     call->result_room = size;
     return dedup_spare_reserve (&call->storage->spare_result, size)

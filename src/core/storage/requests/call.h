@@ -41,7 +41,7 @@ typedef struct op_context {
     bool moves_oversize;    // It is an EXEC with the option `oversize` (request_limits.h)
     bool frees;             // It frees space, so a full disk does not prevent it
     bool is_quiet;          // The change does not concern the requests that wait for its key
-    bool keeps_result;      // It pops, so its result is kept whole even without an ack (sessions.h)
+    bool keeps_result;      // It pops, so its result is kept whole even without an ack
     bool forgets_result;    // A retry rebuilds the result, so it is not recorded
     uint8_t command;        // The cause of the changes, if it is not the operation (LOG_CAUSE_COLLECTION)
     uint8_t type;           // For call_open: the collection_type_t of the value
@@ -89,6 +89,10 @@ call_refuse_no_memory (op_context_t *call);
 void
 call_note_no_memory (const op_context_t *call);
 
+//  True if a retry gets the result whatever its size. Without an ack that is limited to pops, because a
+//  client that never sends one would fill the memory with old values.
+bool
+call_keeps_whole_result (const op_context_t *call);
 //  Reserves the memory that keeps a reply of this size for retries. To be called while the change can still
 //  be undone. Returns false if out of memory, without replying.
 bool

@@ -595,7 +595,7 @@ s_record (op_context_t *call)
         part->sequence++;
     bytes_t result = bytes_of (call->out->data + call->out_at, call->out->size - call->out_at);
     buf_t *log = oplog_bytes (&part->log);
-    bool whole = result.size > SESSION_RESULT_INLINE && sessions_keep_whole (call)
+    bool whole = result.size > SESSION_RESULT_INLINE && call_keeps_whole_result (call)
                  && call_can_log_result (call, result.size);
     bool fits = (whole || result.size <= SESSION_RESULT_MAX) && !call->forgets_result;
     if ((call->grouped || whole) && call->open && fits
