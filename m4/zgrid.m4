@@ -20,7 +20,9 @@ AC_DEFUN([ZG_COMPILER], [
   AC_ARG_ENABLE([coverage], [AS_HELP_STRING([--enable-coverage], [gcov])], [], [enable_coverage=no])
   AC_ARG_ENABLE([fuzzers], [AS_HELP_STRING([--enable-fuzzers], [libFuzzer targets; needs clang])], [],
     [enable_fuzzers=no])
-  ZG_CFLAGS="-std=gnu11"
+  #  Debian 12's own compilers know C23 only by its draft name, and only in part.
+  ZG_CFLAGS=
+  ZG_TRY_FLAG([-std=gnu23], [ZG_TRY_FLAG([-std=gnu2x], [AC_MSG_ERROR([the compiler must support C23])])])
   for zg_flag in -Wall -Wextra -Wshadow -Wpointer-arith -Wstrict-prototypes -Wmissing-prototypes -Wundef \
                  -Wwrite-strings -Wvla -Wcast-qual -Wno-unused-parameter; do
     ZG_TRY_FLAG([$zg_flag], [])

@@ -26,7 +26,7 @@ new_files ()
 #  The optional libraries that this build has, as system headers, so that findings in them are ignored
 libraries=$(sed -nE 's/^(CZMQ|ZMQ|MSGPACK|LUA|LZ4|PCRE2|OPENSSL|EDIT|HIREDIS)_CFLAGS = //p' \
     "$build/Makefile" | sed 's/-I/-isystem /g')
-flags="-std=gnu11 -D_GNU_SOURCE -Isrc -Isrc/core -Iinclude -Itests $libraries
+flags="-std=gnu2x -D_GNU_SOURCE -Isrc -Isrc/core -Iinclude -Itests $libraries
     -I$build/include -I$build/src/core"
 omitted=
 expected=clang-analyzer-unix.Malloc

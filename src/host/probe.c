@@ -23,7 +23,7 @@
 #define SILENCE_MS 150  // Silence of an open connection until Redis is tried
 
 //  The first ten bytes of ZMTP (RFC 23): both sides send them at once
-static const char s_signature[10] = "\xff\0\0\0\0\0\0\0\0\x7f";
+static const char s_signature[10] = { (char) 0xff, [9] = 0x7f };
 static const char s_ping[] = "\r\nPING\r\n";
 static const char s_blanks[] = " \t\r\n";
 

@@ -52,7 +52,7 @@ typedef struct {
 static bool
 s_next (const s_table_t *table, size_t *row, size_t *column, s_run_t *run)
 {
-    run->size = 0;
+    *run = (s_run_t) { .size = 0 };
     while (*row && *column) {
         if (table->first.data[*row - 1] == table->second.data[*column - 1]) {
             --*row;
