@@ -17,8 +17,9 @@
     write is executed only once, however often it is sent. If the deadline ends a call, the status says
     what is known: ZGRID_MAYBE only if a write was sent and its outcome is unknown.
 
-    If the reply to a write was lost and requested again, a large value in it (of getput, getdel) may be
-    missing: ZGRID_OK with has_value false. Servers store replies of up to 64 KiB.
+    If a write is retried after a lost reply, the server may no longer have the value that it returned (for
+    example, servers up to release 0.6 keep only 64 KiB). The call then ends with ZGRID_MAYBE, although the
+    write was executed. A blocking call that passes NULL for that value gets the original status instead.
 
     Operations on one key, including transactions, take effect in the order in which they were started on
     the handle, even if a server rejects one and it is retried. The exceptions are stale reads, writes that

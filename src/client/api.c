@@ -169,7 +169,7 @@ zgrid_client_incr (zgrid_client_t *self, const char *map, zgrid_bytes_t key, int
     value_t added = value_int (delta);
     zgrid_entry_t entry;
     int status = call_run (self, (record_t) { OP_INCR, bytes_str (map), &named, &added, NULL }, options,
-                           &entry);
+                           result ? &entry : NULL);
     if (result)
         *result = entry.integer;
     return status;
@@ -256,7 +256,7 @@ zgrid_client_append (zgrid_client_t *self, const char *map, zgrid_bytes_t key, z
     value_t added = value_bytes (request_bytes (value));
     zgrid_entry_t entry;
     int status = call_run (self, (record_t) { OP_APPEND, bytes_str (map), &named, &added, NULL }, NULL,
-                           &entry);
+                           length ? &entry : NULL);
     if (length)
         *length = (uint64_t) entry.integer;
     return status;
@@ -287,15 +287,9 @@ zgrid_client_call (zgrid_client_t *self, const char *op, const char *map, const 
 //  ------------------------------------------------------------------------------------------------
 //  Sends one record and waits for the reply.
 
-int
-call_wire (zgrid_client_t *self, const record_t *record, uint32_t timeout_ms, zgrid_entry_t *entry)
-{
-    return call_wire_as (self, record, ORDER_SHARED, timeout_ms, entry);
-}
-
-int
-call_wire_as (zgrid_client_t *self, const record_t *record, order_mode_t order, uint32_t timeout_ms,
-              zgrid_entry_t *entry)
+static int
+s_call_wire (zgrid_client_t *self, const record_t *record, order_mode_t order, uint32_t timeout_ms,
+             zgrid_entry_t *entry, bool ignores_value)
 {
     batch_t *one = &self->one;
     zgrid_entry_t unseen;
@@ -306,13 +300,28 @@ call_wire_as (zgrid_client_t *self, const record_t *record, order_mode_t order, 
     client_forget (self);
     if (added) {
         item_set_order (one->items, order);
+        one->items->ignores_value = ignores_value;
         batch_run (one, self, timeout_ms);
     }
     return client_result (self, op_info (record->op)->name, record->map, one->entries);
 }
 
 int
-call_run (zgrid_client_t *self, record_t record, const zgrid_options_t *given, zgrid_entry_t *entry)
+call_wire (zgrid_client_t *self, const record_t *record, uint32_t timeout_ms, zgrid_entry_t *entry)
+{
+    return s_call_wire (self, record, ORDER_SHARED, timeout_ms, entry, !entry);
+}
+
+int
+call_wire_as (zgrid_client_t *self, const record_t *record, order_mode_t order, uint32_t timeout_ms,
+              zgrid_entry_t *entry)
+{
+    return s_call_wire (self, record, order, timeout_ms, entry, !entry);
+}
+
+int
+call_run_as (zgrid_client_t *self, record_t record, const zgrid_options_t *given, zgrid_entry_t *entry,
+             bool ignores_value)
 {
     options_t options;
     uint32_t timeout_ms;
@@ -337,7 +346,13 @@ call_run (zgrid_client_t *self, record_t record, const zgrid_options_t *given, z
         future_call (self);
         return client_result (self, op_info (record.op)->name, record.map, found);
     }
-    return call_wire (self, &record, timeout_ms, entry);
+    return s_call_wire (self, &record, ORDER_SHARED, timeout_ms, entry, ignores_value);
+}
+
+int
+call_run (zgrid_client_t *self, record_t record, const zgrid_options_t *given, zgrid_entry_t *entry)
+{
+    return call_run_as (self, record, given, entry, !entry);
 }
 
 //  ------------------------------------------------------------------------------------------------

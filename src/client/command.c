@@ -83,7 +83,7 @@ zgrid_client_command (zgrid_client_t *self, const char *map, zgrid_bytes_t key, 
     value_t value = { .kind = VALUE_TREE, .bytes = buf_bytes (&encoded) };
     record_t record = { op, bytes_str (map), &name, &value, NULL };
     zgrid_entry_t entry = entry_of (ZGRID_NOMEM);
-    int status = encoded.failed ? ZGRID_NOMEM : call_run (self, record, options, &entry);
+    int status = encoded.failed ? ZGRID_NOMEM : call_run_as (self, record, options, &entry, !reply);
     buf_clear (&encoded);
     if (status == ZGRID_OK && reply) {
         status = command_decode (&entry, self->is_encoded, &self->listed, reply);

@@ -39,7 +39,8 @@ s_call_until (zgrid_client_t *client, record_t record, options_t options, uint64
 {
     int status = s_enter (client, record.op, record.map);
     if (status != ZGRID_OK) {
-        *entry = entry_of (status);
+        if (entry)
+            *entry = entry_of (status);
         return status;
     }
     uint32_t timeout_ms = queue_set_timeout (client, record.op, &options);
@@ -89,7 +90,7 @@ s_run_command (zgrid_client_t *client, const char *map, bytes_t key, const zgrid
     record_t record = { op, bytes_str (map), &key, &value, NULL };
     zgrid_entry_t entry = entry_of (ZGRID_NOMEM);
     int status = words.failed ? client_fail (client, ZGRID_NOMEM, op_info (op)->name, record.map, NULL)
-                              : s_call (client, record, options, &entry);
+                              : s_call (client, record, options, length ? &entry : NULL);
     buf_clear (&words);
     if (length)
         *length = (uint64_t) entry.integer;

@@ -2,6 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <czmq.h>
 #include <zgrid_client.h>
+#include <zgrid_collection.h>
+#include <zgrid_queue.h>
 
 #include "client/transport/client_impl.h"
 #include "lib/fake_server.h"
@@ -116,6 +118,54 @@ TEST (a_write_whose_answer_was_lost_happens_once)
     ck_assert_int_eq (s_incr (0, &result), ZGRID_OK);
     ck_assert_int_eq (result, 2);
     ck_assert_uint_eq (s_client->pending.used, 0);
+}
+
+TEST (a_value_that_the_server_has_dropped_is_reported_as_maybe)
+{
+    zgrid_bytes_t key = zgrid_str ("n"), one = zgrid_str ("1");
+    zgrid_entry_t entry;
+    int64_t result;
+    uint64_t length;
+    s_set (FAKE_NO_RESULT, 6);
+
+    ck_assert_int_eq (zgrid_client_getput (s_client, "map", key, one, NULL, &entry), ZGRID_MAYBE);
+    ck_assert_ptr_nonnull (strstr (zgrid_client_error (s_client), "no longer has its result"));
+    ck_assert_int_eq (zgrid_client_cas (s_client, "map", key, NULL, one, NULL, &entry), ZGRID_MAYBE);
+    ck_assert_int_eq (s_incr (0, &result), ZGRID_MAYBE);
+    ck_assert_int_eq (s_wait (s_incr_future (0)), ZGRID_MAYBE);
+    ck_assert_int_eq (zgrid_client_append (s_client, "map", key, one, &length), ZGRID_MAYBE);
+    ck_assert_int_eq (zgrid_client_getdel (s_client, "map", key, &entry), ZGRID_MAYBE);
+
+    ck_assert_uint_eq (s_count (FAKE_RECORDS), 6);
+}
+
+TEST (a_dropped_value_does_not_matter_to_a_caller_that_ignores_it)
+{
+    zgrid_bytes_t key = zgrid_str ("n"), one = zgrid_str ("1");
+    zgrid_entry_t entry;
+    s_set (FAKE_NO_RESULT, 6);
+
+    ck_assert_int_eq (zgrid_client_put (s_client, "map", key, one, NULL, &entry), ZGRID_OK);
+    ck_assert_int_eq (zgrid_client_getput (s_client, "map", key, one, NULL, NULL), ZGRID_OK);
+    ck_assert_int_eq (zgrid_client_cas (s_client, "map", key, NULL, one, NULL, NULL), ZGRID_MISMATCH);
+    ck_assert_int_eq (s_incr (0, NULL), ZGRID_OK);
+    ck_assert_int_eq (zgrid_client_append (s_client, "map", key, one, NULL), ZGRID_OK);
+    ck_assert_int_eq (zgrid_client_getdel (s_client, "map", key, NULL), ZGRID_OK);
+}
+
+TEST (a_dropped_result_of_a_collection_command_only_matters_if_it_was_asked_for)
+{
+    zgrid_bytes_t key = zgrid_str ("list"), words[] = { zgrid_str ("RPUSH"), zgrid_str ("1") };
+    zgrid_reply_t reply;
+    uint64_t length;
+    //  The fake server has no collections, and accepts a command on any key that exists.
+    ck_assert_int_eq (zgrid_client_put (s_client, "map", key, words[1], NULL, NULL), ZGRID_OK);
+    s_set (FAKE_NO_RESULT, 4);
+
+    ck_assert_int_eq (zgrid_client_command (s_client, "map", key, words, 2, NULL, &reply), ZGRID_MAYBE);
+    ck_assert_int_eq (zgrid_client_command (s_client, "map", key, words, 2, NULL, NULL), ZGRID_OK);
+    ck_assert_int_eq (zgrid_push (s_client, "map", key, &words[1], 1, &length), ZGRID_MAYBE);
+    ck_assert_int_eq (zgrid_push (s_client, "map", key, &words[1], 1, NULL), ZGRID_OK);
 }
 
 TEST (a_request_that_was_lost_is_sent_again)

@@ -300,6 +300,10 @@ s_answer (s_server_t *self, size_t client_socket, const request_t *request, fake
         fake_map_run (self->map, request, &options, answer);
     if (s_countdown (self, FAKE_WRONG_TYPES))
         answer->value = answer->value.kind == VALUE_INT ? value_bytes (bytes_str ("x")) : value_int (1);
+    if (s_countdown (self, FAKE_NO_RESULT)) {
+        answer->value = value_nil ();
+        answer->meta = (meta_t) { .given = META_dropped };
+    }
     return !s_countdown (self, FAKE_SILENT);
 }
 

@@ -22,6 +22,7 @@ typedef enum {
     FAKE_TWICE,          // Every reply message is sent twice
     FAKE_WRONG_IDS,      // Records whose id is changed
     FAKE_WRONG_TYPES,    // Records whose value gets another type
+    FAKE_NO_RESULT,      // Records that are executed, and answered with meta.dropped instead of a value
     FAKE_CUT,            // Bytes cut from the end of the next reply message
     FAKE_HOLD,           // Nothing is answered until so many records have come
     FAKE_NO_HELLO,       // HELLO is not answered

@@ -133,6 +133,8 @@ struct client_request {
     bool in_run;      // runs.c keeps it in order with other requests for its key
     bool parks;       // Its next or current attempt may wait at the primary for a locked key
     bool is_encoded;  // Once DONE: the value of the result is MessagePack
+
+    bool ignores_value; // The caller only wants the status, so a dropped value does no harm
 };
 
 //  The content of a record.
@@ -829,6 +831,10 @@ client_claim (zgrid_client_t *self)
 //  status.
 int
 call_run (zgrid_client_t *self, record_t record, const zgrid_options_t *given, zgrid_entry_t *entry);
+//  Like call_run, for a caller that may need the entry only for its version or error, and not for the value.
+int
+call_run_as (zgrid_client_t *self, record_t record, const zgrid_options_t *given, zgrid_entry_t *entry,
+             bool ignores_value);
 
 //  The same with options of the protocol.
 int

@@ -9,6 +9,7 @@
 #define S_REAL_SIZE 9 // Bytes of an encoded float 64
 #define S_NEEDS_RELEASE_5                                                                                    \
     "this request needs release 0.5 or later; upgrade the servers and run `zgrid upgrade finish`"
+#define S_RESULT_DROPPED "the request was executed, but the server no longer has its result"
 
 typedef struct {
     zgrid_entry_t entry;
@@ -90,22 +91,13 @@ s_fill_meta (answer_t *answer, unsigned op, const reply_t *reply)
         s_report_old_server (answer, op);
 }
 
-//  The record was sent twice, and the first reply was too large to be recorded.
-static bool
-s_dropped (const reply_t *reply)
-{
-    meta_t meta;
-    return reply->status == ZGRID_OK && reply->value.kind == VALUE_NIL && meta_decode (reply->meta, &meta)
-           && (meta.given & META_dropped);
-}
-
 static void
 s_fill (answer_t *answer, unsigned op, const reply_t *reply)
 {
     zgrid_entry_t *entry = &answer->entry;
     answer->copied = answer->is_encoded = false;
     answer->meta.given = 0;
-    if (!s_fits (op, reply) && !s_dropped (reply)) {
+    if (!s_fits (op, reply) && !(reply->value.kind == VALUE_NIL && reply_is_dropped (reply))) {
         *entry = entry_of (ZGRID_WRONGTYPE);
         return;
     }
@@ -276,6 +268,11 @@ s_receive_reply (zgrid_client_t *client, connection_t *connection, const reply_t
     }
     answer_t answer;
     s_fill (&answer, item->op, reply);
+    if (answer.meta.given & META_dropped && !item->ignores_value
+        && wire_expects_value (bytes_of (item->data, item->size), reply->status)) {
+        reply_fail (client, item, ZGRID_MAYBE, S_RESULT_DROPPED);
+        return false;
+    }
     if ((reply->status == ZGRID_MALFORMED || reply->status == ZGRID_BADOP) && client->level < CLIENT_LEVEL_0_5
         && request_needs_release_5 (item)) {
         reply_fail (client, item, ZGRID_BADOP, S_NEEDS_RELEASE_5);

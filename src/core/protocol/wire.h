@@ -391,4 +391,9 @@ reply_is_dropped (const reply_t *reply)
     return reply->meta.size && meta_decode (reply->meta, &meta) && meta.given & META_dropped;
 }
 
+//  True if a reply to this encoded write has a value when its status is `status`. If such a value was
+//  dropped, passing on the nil would claim that there was none.
+bool
+wire_expects_value (bytes_t record, unsigned status);
+
 #endif

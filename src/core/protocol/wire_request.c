@@ -704,3 +704,34 @@ status_text (int status)
 {
     return status >= 0 && status < ZGRID_STATUS_LIMIT ? s_status[status].text : "Unknown status";
 }
+
+static bool
+s_asks_for_old_value (const request_t *request)
+{
+    options_t options;
+    const char *why;
+    return options_decode (request->options, &options, &why) && options.given & OPT_get;
+}
+
+bool
+wire_expects_value (bytes_t record, unsigned status)
+{
+    mp_reader_t reader = mp_of (record);
+    request_t request;
+    if (wire_next_request (&reader, &request) != WIRE_RECORD)
+        return false;
+    switch (request.op) {
+        case OP_PUT:
+            return (status == ZGRID_OK || status == ZGRID_EXISTS || status == ZGRID_MISMATCH)
+                   && s_asks_for_old_value (&request);
+        case OP_CAS:
+            return status == ZGRID_MISMATCH;
+        case OP_PERSIST:
+        case OP_SETRANGE:
+        case OP_UPDATE:
+        case OP_EXEC:
+            return status == ZGRID_OK;
+        default:
+            return status == ZGRID_OK && op_info (request.op)->answer != ANSWER_ANY;
+    }
+}
