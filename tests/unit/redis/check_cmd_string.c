@@ -323,27 +323,59 @@ TEST (without_memory_a_command_is_answered)
         }
 }
 
-TEST (an_old_value_that_was_not_kept_for_a_retry_is_not_reported_as_nil)
+static const struct {
+    const char *commands;
+    op_t op;
+    unsigned status;
+    const char *reply; // How it begins
+} s_dropped[] = {
+    { "GETDEL key\r\n", OP_GETDEL, ZGRID_OK, "-MAYBE" },
+    { "GETSET key 1\r\n", OP_PUT, ZGRID_OK, "-MAYBE" },
+    { "SET key 1 GET\r\n", OP_PUT, ZGRID_OK, "-MAYBE" },
+    { "SET key 1 NX GET\r\n", OP_PUT, ZGRID_EXISTS, "-MAYBE" },
+    { "SET key 1 IFEQ 0 GET\r\n", OP_PUT, ZGRID_MISMATCH, "-MAYBE" },
+    { "INCR key\r\n", OP_INCR, ZGRID_OK, "-MAYBE" },
+    { "INCRBYFLOAT key 0.5\r\n", OP_INCRBYFLOAT, ZGRID_OK, "-MAYBE" },
+    { "APPEND key 1\r\n", OP_APPEND, ZGRID_OK, "-MAYBE" },
+    { "SETRANGE key 1 x\r\n", OP_SETRANGE, ZGRID_OK, "-MAYBE" },
+    { "PERSIST key\r\n", OP_PERSIST, ZGRID_OK, "-MAYBE" },
+    { "LPOP key\r\n", OP_UPDATE, ZGRID_OK, "-MAYBE" },
+    { "DM.GETPUT map key 1\r\n", OP_GETPUT, ZGRID_OK, "-MAYBE" },
+    { "DM.GETPUT map key 1 RW\r\n", OP_GETPUT, ZGRID_OK, "-MAYBE" },
+    { "DM.INCR map key 1\r\n", OP_INCR, ZGRID_OK, "-MAYBE" },
+    { "DM.INCRBYFLOAT map key 0.5\r\n", OP_INCRBYFLOAT, ZGRID_OK, "-MAYBE" },
+    { "GETEX key EX 5\r\n", OP_EXEC, ZGRID_OK, "-MAYBE" },
+    { "MULTI\r\nGETDEL key\r\nEXEC\r\n", OP_EXEC, ZGRID_OK, "+OK\r\n+QUEUED\r\n*1\r\n-MAYBE" },
+    { "MULTI\r\nSET key 1 NX GET\r\nEXEC\r\n", OP_EXEC, ZGRID_OK, "+OK\r\n+QUEUED\r\n*1\r\n-MAYBE" },
+    { "SET key 1\r\n", OP_PUT, ZGRID_OK, "+OK" },
+    { "SET key 1 NX\r\n", OP_PUT, ZGRID_EXISTS, "$-1" },
+    { "DM.CAS map key 0 1\r\n", OP_CAS, ZGRID_MISMATCH, ":0" },
+};
+
+TEST_LOOP (a_value_that_was_not_kept_for_a_retry_is_not_made_up, 0, sizeof s_dropped / sizeof s_dropped[0])
 {
-    bytes_t command = bytes_str ("GETDEL key\r\n");
+    bytes_t commands = bytes_str (s_dropped[_i].commands);
     gateway_body_t body;
     mp_reader_t reader;
     request_t request = { 0 };
     size_t room;
-    memcpy (redis_connection_room (s_rig.talks[0], &room), command.data, command.size);
-    redis_connection_read (s_rig.talks[0], command.size);
+    redis_rig_set_view (&s_rig, 1, 5, 1); // IFEQ needs this format level
+    memcpy (redis_connection_room (s_rig.talks[0], &room), commands.data, commands.size);
+    redis_connection_read (s_rig.talks[0], commands.size);
     gateway_settle (s_rig.gateway);
     ck_assert (gateway_body (s_rig.gateway, &body) && wire_open (body.body, &reader));
-    while (request.op != OP_GETDEL)
+    while (request.op != s_dropped[_i].op)
         ck_assert_int_eq (wire_next_request (&reader, &request), WIRE_RECORD);
     buf_t reply = BUF_INIT;
     wire_begin (&reply);
-    wire_reply (&reply, request.id, ZGRID_OK, value_nil (), 1, &(meta_t) { .given = META_dropped });
+    wire_reply (&reply, request.id, s_dropped[_i].status, value_nil (), 1,
+                &(meta_t) { .given = META_dropped });
     gateway_receive (s_rig.gateway, buf_bytes (&reply));
     buf_clear (&reply);
     redis_rig_turn (&s_rig);
     bytes_t said = buf_bytes (&s_rig.said[0]);
-    ck_assert (bytes_strip_prefix (&said, "-MAYBE"));
+    ck_assert_msg (bytes_strip_prefix (&said, s_dropped[_i].reply), "%s: %.*s", s_dropped[_i].commands,
+                   (int) said.size, (const char *) said.data);
 }
 
 TEST (bitmaps_and_hyperloglogs_need_format_level_4)

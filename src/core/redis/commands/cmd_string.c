@@ -28,10 +28,6 @@ s_value (redis_request_t *request, const reply_t *reply, uint64_t mark)
         request_fail (request, REDIS_WRONG_TYPE);
         return;
     }
-    if (reply->status == ZGRID_OK && reply_is_dropped (reply)) { // Nil would claim that the key was missing
-        request_fail_status (request, &(reply_t) { .status = ZGRID_MAYBE });
-        return;
-    }
     if (reply->status == ZGRID_OK && reply->value.kind != VALUE_NIL)
         resp_write_bulk (request_writer (request), request_value (&reply->value, room));
     else if (reply->status == ZGRID_OK || reply->status == ZGRID_NOTFOUND)

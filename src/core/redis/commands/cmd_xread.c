@@ -212,7 +212,7 @@ s_taken (redis_request_t *request, const reply_t *reply, uint64_t mark)
         && (s_is_transient (reply) || reply->status == ZGRID_NOMEM))
         s_take_next (request, self, (uint32_t) mark + 1);
     //  What earlier streams have delivered must reach the client, even if this one fails.
-    else if (self->found && (reply->status != ZGRID_OK || reply_is_dropped (reply)))
+    else if (self->found && reply->status != ZGRID_OK)
         s_end_attempt (request, self);
     else if (s_is_transient (reply)) {
         self->failure = reply->status;

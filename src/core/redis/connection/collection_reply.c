@@ -60,7 +60,7 @@ bool
 collection_has_result (redis_request_t *request, const reply_t *reply)
 {
     char text[WIRE_ERROR_MAX], error[sizeof "ERR " + WIRE_ERROR_MAX];
-    if (reply->status == ZGRID_OK && !reply_is_dropped (reply))
+    if (reply->status == ZGRID_OK)
         return true;
     refusal_t reason = refusal_of (reply);
     if (reply->status == ZGRID_WRONGTYPE)
@@ -73,7 +73,7 @@ collection_has_result (redis_request_t *request, const reply_t *reply)
         bool has_code = reason == REFUSAL_NO_GROUP || reason == REFUSAL_GROUP_EXISTS;
         return request_fail_with (request, reason, has_code ? text : error);
     }
-    request_fail_status (request, reply->status == ZGRID_OK ? &(reply_t) { .status = ZGRID_MAYBE } : reply);
+    request_fail_status (request, reply);
     return false;
 }
 

@@ -709,6 +709,19 @@ s_deadline (const upstream_t *self, const s_slot_t *it)
     return renewed > it->until ? renewed : it->until;
 }
 
+//  True if the command needs a value that the server did not keep for a retry. DM.CAS only uses the status,
+//  and the senders of EXEC and RUN know for themselves which of their commands need a result.
+static bool
+s_has_lost_value (const s_slot_t *it, const reply_t *reply)
+{
+    if (!it->writes || reply->value.kind != VALUE_NIL || !reply_is_dropped (reply))
+        return false;
+    mp_reader_t reader = mp_of (s_record_of (it));
+    request_t record;
+    return wire_next_request (&reader, &record) == WIRE_RECORD && record.op != OP_CAS
+           && !op_has_trait (record.op, TRAIT_POPS) && wire_expects_value (s_record_of (it), reply->status);
+}
+
 static void
 s_receive (upstream_t *self, reply_t *reply, upstream_reply_fn *fn, uint64_t now)
 {
@@ -724,6 +737,8 @@ s_receive (upstream_t *self, reply_t *reply, upstream_reply_fn *fn, uint64_t now
         reply->status = ZGRID_TRYAGAIN;
     if (it->denied && reply->status == ZGRID_LOCKED)
         reply->status = ZGRID_DENIED;
+    if (s_has_lost_value (it, reply))
+        reply->status = ZGRID_MAYBE;
     bool is_temporary = reply->status == ZGRID_BUSY || reply->status == ZGRID_TRYAGAIN;
     if (is_temporary && now + it->key_wait < it->until) {
         s_wait (self, slot, now + (it->key_wait ? S_WAIT_AGAIN_MS : s_retry_delay (reply)));
