@@ -177,6 +177,29 @@ func isRenewal(op string, elements []any) bool {
 		op == "ACK" && optionOf(options, "px") != nil
 }
 
+// expectsValue reports whether the caller of this write needs the value of a reply with this status.
+func (r *request) expectsValue(status Status) bool {
+	switch r.op {
+	case "PUT":
+		return (status == StatusOK || status == StatusExists || status == StatusMismatch) && r.hasFlag("get")
+	case "CAS":
+		return status == StatusMismatch
+	case "GETDEL", "GETPUT", "INCR", "DECR", "INCRBYFLOAT", "APPEND", "SETRANGE", "UPDATE", "EXEC",
+		"TAKE", "REQUEUE", "LOCK", "TRYLOCK", "KEEP", "OWN":
+		return status == StatusOK
+	}
+	return false
+}
+
+// hasFlag reports whether an option is true. It decodes all options, so it is too slow for the usual request.
+func (r *request) hasFlag(name string) bool {
+	if r.options == 0 {
+		return false
+	}
+	options, _ := (&decoder{data: r.body[r.options:]}).next(0).(map[string]any)
+	return options[name] == true
+}
+
 // parks reports whether the server may hold the request. Such a request travels alone, and is outside the window.
 func (r *request) parks() bool {
 	return r.kind == waits || r.poll

@@ -60,6 +60,10 @@ func (m *machine) reply(link *link, number uint64, what, value any, version uint
 		if link == m.router {
 			m.refusedFrom, m.refusedFor = never, 1000
 		}
+		if meta != nil && meta["dropped"] == true && r.expectsValue(status) {
+			// Returning nil would claim that there was no value.
+			status, meta = StatusMaybe, map[string]any{"error": "the request was executed, but the server no longer has its result"}
+		}
 		m.finish(r, status, value, version, meta)
 	} else if r.link == link && r.state == flying {
 		m.refuse(link, r, status, meta)

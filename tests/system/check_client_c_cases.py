@@ -24,7 +24,8 @@ Request = collections.namedtuple("Request", "endpoint record session sent ack")
 DISCOVERY = "HELLO", "ROUTES"
 START_MS = 2**32 - 7  # Each scenario crosses the point at which a 32-bit clock would wrap.
 LAG_MS = 1000         # How much longer the C client may take to open a connection, or to react when one has ended
-WRITES = "PUT", "INCR", "LOCK", "UNLOCK", "TAKE", "ACK", "UPDATE", "RENAME", "TRANSACT", "KEEP", "LEASE"
+WRITES = ("PUT", "DEL", "GETDEL", "GETPUT", "CAS", "INCR", "INCRBYFLOAT", "LOCK", "UNLOCK", "TAKE", "ACK", "UPDATE", "RENAME",
+          "EXEC", "TRANSACT", "KEEP", "LEASE")
 NO_CANCEL = "destroying a future in C does not withdraw its write"
 NO_DISCOVERY = "it is only about finding a server"
 SKIPPED = {

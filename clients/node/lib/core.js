@@ -428,7 +428,9 @@ class Machine {
           this.refusedFrom = Infinity;
           this.refusedFor = 1000;
         }
-        this.finish(request, status, value, version, meta);
+        if (meta?.dropped && request.expectsValue(status)) { // Returning null would claim that there was no value.
+          this.finish(request, S.MAYBE, null, 0, { error: 'the request was executed, but the server no longer has its result' });
+        } else this.finish(request, status, value, version, meta);
       } else if (request.link === link && request.state === FLYING) this.refuse(link, request, status, meta ?? {});
     }
   }

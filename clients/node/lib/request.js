@@ -2,10 +2,15 @@
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
+const { S } = require('./errors.js');
+
 const [QUEUED, FLYING, LATER, DONE, HELD] = [0, 1, 2, 3, 4];
 const [READ, WRITE, UNGUARDED, WAITS, POLLS] = [0, 1, 2, 3, 4]; // UNGUARDED: no session; WAITS: LOCK; POLLS: CHANGES, WAIT
 const POLL_SLOT = -2; // CHANGES goes to the router, but its retries must not delay the other requests without a slot.
 const UNORDERED_LANE = -3;
+//  The writes whose callers need the value of a successful reply
+const RETURNS_VALUE = new Set(['GETDEL', 'GETPUT', 'INCR', 'DECR', 'INCRBYFLOAT', 'APPEND', 'SETRANGE', 'UPDATE', 'EXEC',
+  'TAKE', 'REQUEUE', 'LOCK', 'TRYLOCK', 'KEEP', 'OWN']);
 
 class Request {
   constructor(record, slot = -1, kind = READ) {
@@ -79,6 +84,14 @@ class Request {
     const [op, map, key] = this.record;
     const record = op === 'TAKE' ? ['ACK', map, key, this.value?.[0], { release: true, unseen: true }] : ['UNLOCK', map, key, this.value];
     return Object.assign(new Request(record, this.slot, WRITE), { givesBack: true });
+  }
+
+  //  Whether the caller of this write needs the value of a reply with this status.
+  expectsValue(status) {
+    const [op, , , , options] = this.record;
+    if (op === 'PUT') return Boolean(options?.get) && [S.OK, S.EXISTS, S.MISMATCH].includes(status);
+    if (op === 'CAS') return status === S.MISMATCH;
+    return status === S.OK && RETURNS_VALUE.has(op);
   }
 
   get writes() {

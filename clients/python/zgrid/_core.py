@@ -31,7 +31,6 @@ LEARN_ISOLATED = 1.0  # While the router has no quorum
 SHUN = 2.0          # An owner that was silent is avoided for so long
 BATCH = 256         # Requests in a message: more gain nothing
 CHARGE = 64         # Bytes of a WITH record
-REPEATED = (E.MAYBE, E.MOVED, E.TRYAGAIN, E.BUSY, E.UNAVAILABLE, E.TIMEOUT, E.SESSION_EXPIRED, E.STALE_REQUEST)
 
 
 class Machine:
@@ -467,17 +466,17 @@ class Machine:
         size = count = 0
         for reply in unpack:
             try:
-                number, status, _, _, _ = reply
+                number, status, _, _, meta = reply
             except ValueError:  # Later versions may add elements, and others leave out the last ones
                 reply = (reply + [0, None, 0, None])[:5] if len(reply) < 5 else reply[:5]
-                number, status = reply[:2]
+                number, status, _, _, meta = reply
             request = opened.get(number)
             if request is None:
                 self._other(link, reply)
             elif 9 <= status <= 16:  # MAYBE to STALE_REQUEST
                 if request.link is link and request.state == FLYING:
-                    self._refused(link, request, status, reply[4] or {})
-            elif request.link is link and request.state == FLYING and request.followers is None:
+                    self._refused(link, request, status, meta or {})
+            elif request.link is link and request.state == FLYING and request.followers is None and "dropped" not in (meta or ()):
                 #  The usual case of _finish
                 del opened[number]
                 request.state, request.reply = DONE, reply
@@ -511,6 +510,7 @@ class Machine:
             self.refused_from, self.refused_for = NEVER, 1.0
 
     def _finish(self, request: Request, status: int, value: Any = None, version: int = 0, meta: Any = None) -> None:
+        status, meta = request.outcome(status, meta)
         self._land(request)
         request.state = DONE
         known = self._table(request)

@@ -5,6 +5,7 @@ SPDX-License-Identifier: MPL-2.0
 import copy
 from typing import Any, Callable, Iterable, List, Optional, Sequence, Tuple
 
+from . import errors as E
 from ._identity import Identity
 from ._wire import Frames
 
@@ -20,6 +21,9 @@ IDLE, CONNECTING, OPEN = range(3)
 READ, WRITE, UNGUARDED, WAITS, POLLS = range(5)  # UNGUARDED: a write without a session; WAITS: LOCK; POLLS: CHANGES, WAIT
 POLL_SLOT = -2  # CHANGES goes to the router, but its retries must not delay the other requests without a slot.
 UNORDERED_LANE = -3  # Unordered requests wait here for their retries, so that they delay no others.
+#  The writes whose callers need the value of a successful reply
+RETURNS_VALUE = frozenset(("GETDEL", "GETPUT", "INCR", "DECR", "INCRBYFLOAT", "APPEND", "SETRANGE", "UPDATE", "EXEC",
+                           "TAKE", "REQUEUE", "LOCK", "TRYLOCK", "KEEP", "OWN"))
 
 
 class Call:
@@ -96,6 +100,20 @@ class Request:
         self.first_id = self.first_id or self.id
         self.id, self.renew, self.losses = number, False, 0
         self.data = pack((number,) + self.record)
+
+    def outcome(self, status: int, meta: Any) -> Tuple[int, Any]:
+        """Returns the status and meta to report. A dropped value becomes MAYBE, because None would mean there was none."""
+        if isinstance(meta, dict) and meta.get("dropped") and self._expects_value(status):
+            return E.MAYBE, {"error": "the request was executed, but the server no longer has its result"}
+        return status, meta
+
+    def _expects_value(self, status: int) -> bool:
+        op, options = self.record[0], len(self.record) > 4 and self.record[4] or {}
+        if op == "PUT":
+            return bool(options.get("get")) and status in (E.OK, E.EXISTS, E.MISMATCH)
+        if op == "CAS":
+            return status == E.MISMATCH
+        return status == E.OK and op in RETURNS_VALUE
 
     def undo(self) -> "Request":
         """Returns the request that gives back what this LOCK or TAKE was granted."""

@@ -423,12 +423,7 @@ final class Machine {
             int status = Math.toIntExact((Long) reply[1]);
             if (status < Status.MAYBE || status > Status.STALE_REQUEST) {
                 if (link == router) heardRouter();
-                request.value = reply[2];
-                request.version = version;
-                request.meta = meta;
-                if (meta != null && meta.get("error") instanceof String text) request.cause = new Cause(text);
-                else request.cause = Cause.NONE;
-                finish(request, status);
+                finish(request, request.acceptReply(status, reply[2], version, meta));
             } else if (request.link == link && request.state == State.FLYING)
                 refuse(link, request, status, meta == null ? Map.of() : meta);
         }

@@ -142,6 +142,32 @@ final class Request {
         return other;
     }
 
+    /** Stores a final reply, and returns the status to report. */
+    int acceptReply(int status, Object value, long version, Map<?, ?> meta) {
+        this.value = value;
+        this.version = version;
+        this.meta = meta;
+        if (meta != null && Boolean.TRUE.equals(meta.get("dropped")) && expectsValue(status)) {
+            cause = new Cause("the request was executed, but the server no longer has its result");
+            return Status.MAYBE; // Returning null would claim that there was no value.
+        }
+        cause = meta != null && meta.get("error") instanceof String text ? new Cause(text) : Cause.NONE;
+        return status;
+    }
+
+    /** Whether the caller of this write needs the value of a reply with this status. */
+    private boolean expectsValue(int status) {
+        return switch ((String) record[0]) {
+            case "PUT" -> (status == Status.OK || status == Status.EXISTS || status == Status.MISMATCH)
+                && record.length > 4 && record[4] instanceof Map<?, ?> options
+                && Boolean.TRUE.equals(options.get("get"));
+            case "CAS" -> status == Status.MISMATCH;
+            case "GETDEL", "GETPUT", "INCR", "DECR", "INCRBYFLOAT", "APPEND", "SETRANGE", "UPDATE", "EXEC",
+                "TAKE", "REQUEUE", "LOCK", "TRYLOCK", "KEEP", "OWN" -> status == Status.OK;
+            default -> false;
+        };
+    }
+
     /** The request that gives back what this LOCK or TAKE has obtained. */
     Request undo() {
         if (kind == Kind.WAITS) return new Request(Kind.WRITE, slot, "UNLOCK", record[1], record[2], value);
