@@ -159,7 +159,7 @@ TEST (without_a_session_no_write_goes_out)
     net_answered ("ann", 1, ZGRID_OK, 1);
 }
 
-static const uint8_t s_hers[SESSION_SIZE] = "session of ann 1", s_his[SESSION_SIZE] = "session of bob 2";
+static const uint8_t s_hers[] = "session of ann 1", s_his[] = "session of bob 2";
 
 static void
 s_ask_with (const char *route, const uint8_t *session, uint64_t id, uint64_t ack)

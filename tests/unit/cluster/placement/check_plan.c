@@ -465,7 +465,6 @@ TEST_CASE ("plan", .timeout = TEST_TIMEOUT);
 TEST_LOOP (plans_lead_to_the_end, 0, LOOPS)
 {
     s_state = (uint64_t) _i + 1;
-    uint32_t more_all = 0;
     for (int round = 0; round < CLUSTERS; round++) {
         kind_t kind = s_kind ();
         view_t *view = s_any (kind);
@@ -480,7 +479,6 @@ TEST_LOOP (plans_lead_to_the_end, 0, LOOPS)
         uint32_t more = s_trim (view);
         //  Which of two members has the last copy may turn out differently, seen from there
         HOLD (more <= 1 || fewer);
-        more_all += fewer ? 0 : more;
         s_check_end (view, kind);
         plan_destroy (&plan);
         plan_destroy (&again);
