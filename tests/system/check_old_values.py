@@ -31,7 +31,8 @@ def new_session(site):
 
 def store(site, keys, size=SIZE):
     values = [os.urandom(size) for _ in keys]
-    send(site, [["PUT", "default", key, value] for key, value in zip(keys, values)])
+    replies = send(site, [["PUT", "default", key, value] for key, value in zip(keys, values)])
+    check(all(status == zgp.OK for status, _ in replies), "a value was not stored")
     return values
 
 
@@ -108,20 +109,23 @@ def with_attachment(site):
 
 
 def backlog():
-    """With little memory, 128 MiB of old values in any partitions make later requests wait for an ack."""
-    with Site(1, sets={"node.peer": "", "memory.limit": "256MiB", "storage.actors": 1}) as site:
+    """Old values in any partitions make later requests wait for an ack, and do not take the room of entries meanwhile."""
+    with Site(1, sets={"node.peer": "", "memory.limit": "64MiB", "memory.policy": "none", "storage.actors": 1}) as site:
         site.nodes["n1"].start().ready()
         session = new_session(site)
+        keys = [b"key%d" % number for number in range(1, 11)]
+        values = store(site, keys, 6_000_000)
         with zgp.Peer(site.context, site.living[0].endpoint, 60) as peer:
             def ask(op, number, ack):
                 peer.next_id = number - 1
                 return peer.ask(op, "default", b"key%d" % number, None, {"session": session, "ack": ack})
 
-            for number in range(1, 5):
-                value, = store(site, [b"key%d" % number], 45_000_000)
-                check(ask("GETDEL", number, 1).status == (zgp.OK if number < 4 else zgp.BUSY), "wrong status of %d" % number)
-            check(ask("DEL", 5, 1).status == zgp.NOTFOUND, "the backlog has stopped a DEL")
-            check(ask("GETDEL", 4, 2).value == value, "the last GETDEL has no value after an ack")
+            check([ask("GETDEL", number, 1).status for number in range(1, 5)] == [zgp.OK] * 3 + [zgp.BUSY], "wrong statuses")
+            check(ask("DEL", 5, 1).status == zgp.OK, "the backlog has stopped a DEL")
+            wait("the results to be reported", lambda: session_bytes(site) > 18_000_000, 30)
+            store(site, [b"other%d" % number for number in range(4)], 6_000_000)
+            check(ask("GETDEL", 1, 1).value == values[0], "new entries have displaced a result")
+            check(ask("GETDEL", 4, 2).value == values[3], "the last GETDEL has no value after an ack")
         with_attachment(site)
 
 

@@ -178,6 +178,28 @@ s_make_room (session_table_t *table, session_t *session, uint32_t more)
     return session;
 }
 
+//  Frees a result, unless it is stored inline.
+static inline void
+s_free_result (session_table_t *table, session_t *session, const session_request_t *done)
+{
+    session->results -= done->size;
+    if (done->size > SESSION_RESULT_INLINE) {
+        table->bytes -= done->size;
+        table->result_bytes -= done->size;
+        mem_free (done->result.block);
+    }
+}
+
+static inline void
+s_count_result (session_table_t *table, session_t *session, const session_request_t *done)
+{
+    session->results += done->size;
+    if (done->size > SESSION_RESULT_INLINE) {
+        table->bytes += done->size;
+        table->result_bytes += done->size;
+    }
+}
+
 static void
 s_acknowledge (session_table_t *table, session_t *session, uint64_t ack)
 {
@@ -185,12 +207,7 @@ s_acknowledge (session_table_t *table, session_t *session, uint64_t ack)
         return;
     session->ack = ack;
     while (session->count && (session->done[session->first].id < ack || ack == SESSION_ENDED)) {
-        const session_request_t *done = &session->done[session->first];
-        session->results -= done->size;
-        if (done->size > SESSION_RESULT_INLINE) {
-            table->bytes -= done->size;
-            mem_free (done->result.block);
-        }
+        s_free_result (table, session, &session->done[session->first]);
         session->first++;
         session->count--;
     }
@@ -296,8 +313,7 @@ s_update_session (session_table_t *table, session_t *session, s_action_t action,
         memmove (place + 1, place, (session->count - at) * sizeof *place);
     *place = added;
     session->count++;
-    session->results += added.size;
-    table->bytes += added.size > SESSION_RESULT_INLINE ? added.size : 0;
+    s_count_result (table, session, &added);
     return session;
 }
 
@@ -413,11 +429,18 @@ dedup_drop_result (dedup_t *self, const uint8_t session[SESSION_SIZE], uint64_t 
     const s_place_t place = s_locate (self, session, id);
     if (!place.done || place.done->size <= SESSION_RESULT_INLINE)
         return;
-    place.session->results -= place.done->size;
-    place.table->bytes -= place.done->size;
+    s_free_result (place.table, place.session, place.done);
     self->bytes -= place.done->size;
-    mem_free (place.done->result.block);
     place.done->size = 0;
+}
+
+size_t
+dedup_result_bytes (const dedup_t *self)
+{
+    size_t sum = 0;
+    for (uint32_t at = 0; at < self->tables_count; at++)
+        sum += self->tables[at]->result_bytes;
+    return sum;
 }
 
 bool
@@ -602,10 +625,8 @@ s_add_result (dedup_t *self, const request_key_t *request, s_outcome_t done)
         return true;
     if (!s_keep_result (known, done.result, NULL))
         return false;
-    size_t allocated = known->size > SESSION_RESULT_INLINE ? known->size : 0;
-    place.session->results += known->size;
-    place.table->bytes += allocated;
-    self->bytes += allocated;
+    s_count_result (place.table, place.session, known);
+    self->bytes += known->size > SESSION_RESULT_INLINE ? known->size : 0;
     return true;
 }
 

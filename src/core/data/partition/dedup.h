@@ -121,6 +121,10 @@ dedup_status_only (uint64_t id, unsigned status, uint8_t room[SESSION_RESULT_INL
 void
 dedup_drop_result (dedup_t *self, const uint8_t session[SESSION_SIZE], uint64_t id);
 
+//  The part of `bytes` that results take, apart from those that are stored inline.
+size_t
+dedup_result_bytes (const dedup_t *self);
+
 //  A primary cannot undo a request whose result it fails to store. So it sets memory aside beforehand, which
 //  the result takes if its own allocation fails. Initialize with zeros.
 typedef struct {

@@ -38,6 +38,7 @@ typedef struct session_table {
     uint32_t era;
     linear_table_t by_id;
     size_t bytes;
+    size_t result_bytes; // The part of `bytes` that holds results outside their requests
     struct session_block *blocks;
     size_t block_left; // Unused bytes in the first block
     session_t *spare;  // Unused packed sessions with room for one request

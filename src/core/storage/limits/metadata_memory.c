@@ -9,6 +9,8 @@
 #define S_REPAYMENT 2 // A write evicts twice its size, so that a node above its limit returns to it
 #define S_LAG 16      // Measurements of evictable bytes may be behind by this fraction of the limit
 #define S_NOTABLE 10  // Below this fraction of the limit, the metadata is not why a node is full
+#define S_RESULTS_MIN (32U << 20) // The bounds of metadata_uncounted_results
+#define S_RESULTS_MAX (256U << 20)
 
 static account_t *
 s_account (const storage_t *storage)
@@ -27,6 +29,7 @@ metadata_measure (const storage_t *storage)
         sum.locks += part->locks.bytes - part->locks.fence_bytes;
         sum.fences += part->locks.fence_bytes;
         sum.sessions += part->sessions.bytes;
+        sum.results += dedup_result_bytes (&part->sessions);
         sum.allowance += part->locks.allowance;
     }
     return sum;
@@ -46,11 +49,21 @@ s_configured_limit (const storage_t *storage)
     return s_account (storage)->share * (storage->config.budgets ? storage->config.actors : 1);
 }
 
+uint64_t
+metadata_uncounted_results (const storage_t *storage)
+{
+    uint64_t half = s_account (storage)->share / 2;
+    if (half == 0) // There is no limit
+        return UINT64_MAX;
+    return half < S_RESULTS_MIN ? S_RESULTS_MIN : sooner (half, S_RESULTS_MAX);
+}
+
 static void
 s_publish (storage_t *storage)
 {
     metadata_memory_t *self = &storage->limits->metadata;
     uint64_t bytes = self->bytes.locks + self->bytes.fences + self->bytes.sessions;
+    bytes -= sooner (self->bytes.results, metadata_uncounted_results (storage));
     //  During a restore, every actor has to see the whole excess (s_is_inheriting).
     bytes -= sooner (bytes, METADATA_UNCOUNTED + (storage->cluster.restoring ? 0 : self->bytes.allowance));
     if (bytes != self->published)

@@ -23,6 +23,7 @@
 
 typedef struct {
     uint64_t locks, fences, sessions;
+    uint64_t results;   // The part of `sessions` that is kept for retries
     uint64_t allowance; // This much of their sum does not count
 } metadata_bytes_t;
 
@@ -37,6 +38,11 @@ struct storage;
 //  Adds up the tables of all replicas in this actor.
 metadata_bytes_t
 metadata_measure (const struct storage *storage);
+
+//  This many bytes of an actor's results do not count toward the limit. Like replies that are on their way,
+//  they must not displace entries, and a value that has been removed must leave room for another at once.
+uint64_t
+metadata_uncounted_results (const struct storage *storage);
 
 //  Keeps the node's total up to date. Call it at `due_at`, with the result of limits_bytes_left.
 void

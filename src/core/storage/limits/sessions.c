@@ -2,8 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "sessions.h"
 
-#include <sys/param.h>
-
 #include "data/collections/collection.h"
 #include "data/partition/intent.h"
 #include "protocol/size_ceilings.h"
@@ -83,23 +81,32 @@ s_may_keep_large_result (const op_context_t *call)
     return command && command->access & ACCESS_REVEALS;
 }
 
+//  One session may take half of the room that results have outside memory.limit. Pops are exempt, because
+//  they need no ack at all, and released programs rely on their higher limit.
+static bool
+s_fills_actor (const op_context_t *call)
+{
+    const dedup_backlog_t backlog = large_results_backlog (&call->storage->large_results, &call->request_key);
+    return backlog.has_earlier && !op_has_trait (call->request->op, TRAIT_COLLECTION)
+           && backlog.bytes >= sooner (metadata_uncounted_results (call->storage) / 2, S_BACKLOG_MAX);
+}
+
 bool
 sessions_admit_result (const op_context_t *call)
 {
     if (!s_may_keep_large_result (call))
         return true;
-    const dedup_backlog_t here = dedup_backlog (&call->partition->sessions, &call->request_key);
-    const dedup_backlog_t all = large_results_backlog (&call->storage->large_results, &call->request_key);
-    if (here.bytes + entry_size_max (KEY_CEILING, VALUE_CEILING) > SESSION_TOTAL_MAX)
+    if (s_fills_actor (call))
         return false;
-    //  A client cannot acknowledge later requests before this one is answered, so waiting for that would
-    //  deadlock.
-    uint64_t bytes = MAX (here.has_earlier ? here.bytes : 0, all.has_earlier ? all.bytes : 0);
-    if (bytes < SESSIONS_BACKLOG_MIN)
+    const dedup_backlog_t backlog = dedup_backlog (&call->partition->sessions, &call->request_key);
+    //  A client cannot acknowledge later requests before this one is answered, so refusing it would deadlock.
+    if (!backlog.has_earlier)
+        return backlog.bytes + entry_size_max (KEY_CEILING, VALUE_CEILING) <= SESSION_TOTAL_MAX;
+    if (backlog.bytes < SESSIONS_BACKLOG_MIN)
         return true;
     //  One session must leave at least half of the free memory to the others.
-    return bytes < S_BACKLOG_MAX
-           && metadata_excess (call->storage, limits_bytes_left (call->storage), bytes) == 0;
+    return backlog.bytes < S_BACKLOG_MAX
+           && metadata_excess (call->storage, limits_bytes_left (call->storage), backlog.bytes) == 0;
 }
 
 //  Returns false if the partition cannot take a log entry now.

@@ -34,7 +34,7 @@ sessions_note_result (storage_t *self, partition_t *part, const request_key_t *r
         large_results_add (&self->large_results, &part->sessions, request, size);
 }
 
-//  A session can always hold this many bytes of results in a storage actor.
+//  A session can always hold this many bytes of popped elements in a partition.
 #define SESSIONS_BACKLOG_MIN (128u << 20)
 
 //  False if the call might add a result that has to be kept whole, and its session holds too many already.

@@ -73,6 +73,7 @@ TEST (an_ack_frees_only_the_earlier_results_of_its_session)
     ck_assert_uint_eq (s_stored (1, 1, 2), S_LARGE);
     ck_assert_uint_eq (s_stored (0, 2, 1), S_LARGE);
     ck_assert_uint_eq (s_partitions[0].bytes, bytes - S_LARGE);
+    ck_assert_uint_eq (dedup_result_bytes (&s_partitions[0]), S_LARGE);
     ck_assert_uint_eq (dedup_digest (&s_partitions[0]), digest);
     s_acknowledge (1, 3);
     s_acknowledge (2, 3);
