@@ -220,6 +220,7 @@ libzgrid_core_la_SOURCES += \
     src/core/storage/requests/call.c src/core/storage/requests/holders.c src/core/storage/requests/lapse_log.c \
     src/core/storage/requests/parking.c \
     src/core/storage/writes/collection_call.c src/core/storage/writes/entry_ttl.c src/core/storage/writes/load_ticket.c \
+    src/core/storage/writes/logged_result.c \
     src/core/storage/writes/op_context.c src/core/storage/writes/session_replies.c \
     src/core/storage/writes/string_write.c src/core/storage/writes/watch_notes.c
 #  The page for browsers, as C source

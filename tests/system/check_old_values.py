@@ -66,6 +66,8 @@ def retries(site):
     requests, replies = send_each_kind(site, {"session": new_session(site), "ack": 1})
     check(send(site, requests) == replies, "a retry has a different reply")
     site.primary(b"{a}").kill()
+    #  The failed conditions have changed nothing, so the other replica has only their statuses.
+    replies[3:5] = [(zgp.EXISTS, None), (zgp.MISMATCH, None)]
     check(send(site, requests) == replies, "a retry has a different reply after a failover")
     site.end(*(name for name in site.names if site.nodes[name].alive), power=False)
     site.begin_all()

@@ -18,6 +18,7 @@ typedef struct {
     linear_link_t link;
     uint8_t id[SESSION_SIZE];
     uint64_t bytes;
+    uint64_t ack;                     // The highest one so far
     STAILQ_HEAD (, s_result) results; // In the order in which they were added. Never empty
 } s_session_t;
 
@@ -58,6 +59,13 @@ s_find_or_add (large_results_t *self, const uint8_t id[SESSION_SIZE])
     return session;
 }
 
+bool
+large_results_is_acknowledged (const large_results_t *self, const request_key_t *request)
+{
+    const s_session_t *session = s_find (self, request->session);
+    return session && request->id < session->ack;
+}
+
 void
 large_results_add (large_results_t *self, dedup_t *sessions, const request_key_t *request, size_t size)
 {
@@ -73,6 +81,8 @@ large_results_add (large_results_t *self, dedup_t *sessions, const request_key_t
     *result = (s_result_t) { .sessions = sessions, .id = request->id, .size = size };
     STAILQ_INSERT_TAIL (&session->results, result, place);
     session->bytes += size;
+    if (request->ack > session->ack)
+        session->ack = request->ack;
 }
 
 //  Returns false if that was the last result, in which case the session is gone too.
@@ -95,9 +105,13 @@ large_results_acknowledge (large_results_t *self, const request_key_t *request)
 {
     //  BYE ends a session in one partition, and says nothing about the others.
     s_session_t *session = request->ack == SESSION_ENDED ? NULL : s_find (self, request->session);
-    for (bool has_more = session != NULL; has_more; has_more = s_forget_first (self, session)) {
+    if (!session)
+        return;
+    if (request->ack > session->ack)
+        session->ack = request->ack;
+    for (bool has_more = true; has_more; has_more = s_forget_first (self, session)) {
         const s_result_t *first = STAILQ_FIRST (&session->results);
-        if (first->id >= request->ack)
+        if (first->id >= session->ack)
             return;
         dedup_drop_result (first->sessions, request->session, first->id);
     }

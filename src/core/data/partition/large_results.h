@@ -29,6 +29,11 @@ large_results_is_empty (const large_results_t *self)
 void
 large_results_add (large_results_t *self, dedup_t *sessions, const request_key_t *request, size_t size);
 
+//  True if another partition is known to have seen this request's ack already. That is common on a backup,
+//  which applies the logs of its partitions in any order.
+bool
+large_results_is_acknowledged (const large_results_t *self, const request_key_t *request);
+
 //  Frees the results that this request's ack covers. One that was added out of order may have to wait until
 //  those before it are covered too.
 void

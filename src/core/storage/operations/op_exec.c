@@ -435,6 +435,12 @@ s_abort (s_exec_t *self, unsigned op, bytes_t encoded)
     return true;
 }
 
+static bool
+s_may_overwrite (unsigned op)
+{
+    return op_info (op)->writes && !op_has_trait (op, TRAIT_EXPIRES) && op != OP_PERSIST;
+}
+
 static void
 s_run_record (const s_exec_t *self, const request_t *request, buf_t *replies)
 {
@@ -445,6 +451,7 @@ s_run_record (const s_exec_t *self, const request_t *request, buf_t *replies)
     (void) s_decode_options (request, &call->options, &why); // Was checked before
     call->out = replies;
     call_turn_to (call, request);
+    call->has_overwritten |= call->place.entry && s_may_overwrite (request->op);
     if (replies->size > accepted_replies_max (call->storage))
         s_refuse_long_replies (call);
     else

@@ -296,8 +296,50 @@ s_record_request (storage_t *self, partition_t *part, const log_entry_t *entry, 
     sessions_note_ack (self, &entry->request);
     if (!entry->whole_result)
         return dedup_record (&part->sessions, &entry->request, seq, entry->result);
+    if (entry->result.size > SESSION_RESULT_SMALL
+        && large_results_is_acknowledged (&self->large_results, &entry->request))
+        return dedup_record (&part->sessions, &entry->request, seq, bytes_of (NULL, 0));
     sessions_note_result (self, part, &entry->request, entry->result.size);
     return dedup_record_whole (&part->sessions, &entry->request, seq, entry->result);
+}
+
+//  Returns the stored entry with this version that the log entry is about to change, or NULL.
+static const entry_t *
+s_find_old_value (storage_t *self, const partition_t *part, log_entry_t entry, uint64_t version)
+{
+    change_t change;
+    while (log_entry_next (&entry, &change)) {
+        if ((change.kind != CHANGE_PUT && change.kind != CHANGE_REMOVE) || is_companion (change.map))
+            continue;
+        map_t *map = map_find (self, change.map);
+        store_t *store = map ? map_store (map, s_local (self, part)) : NULL;
+        const entry_t *old = store
+                                 ? store_find (store, hash_key (&self->secret, change.key), change.key).entry
+                                 : NULL;
+        return old && entry_version (old) == version ? old : NULL;
+    }
+    return NULL;
+}
+
+//  Records a result that refers to an old value, while this replica still has it. If the log is replayed over
+//  a snapshot that lacks the value, the request is left without a result. Returns false if out of memory.
+static bool
+s_resolve_result (storage_t *self, partition_t *part, log_entry_t *entry, uint64_t seq)
+{
+    uint64_t version = log_entry_referred_version (entry->result);
+    if (!version)
+        return true;
+    entry->result = bytes_of (NULL, 0);
+    const entry_t *old = s_find_old_value (self, part, *entry, version);
+    if (!old)
+        return true;
+    buf_t reply = BUF_INIT;
+    wire_reply (&reply, entry->request.id, ZGRID_OK, value_bytes (entry_value (old)), seq, NULL);
+    log_entry_t resolved = *entry;
+    resolved.result = buf_bytes (&reply);
+    bool is_recorded = !reply.failed && s_record_request (self, part, &resolved, seq);
+    buf_clear (&reply);
+    return is_recorded;
 }
 
 bool
@@ -307,6 +349,8 @@ replica_apply_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t
     change_t change;
     if (!log_entry_reopen (entry, &decoded))
         return true; // Was validated on arrival
+    if (decoded.whole_result && !s_resolve_result (self, part, &decoded, seq))
+        return false;
     history_recorder_t recorder = { .storage = self, .part = part, .seq = seq, .now = now };
     if (log_entry_begins_with_map (entry, intent_map ()))
         recorder.intent = s_first_intent (decoded);

@@ -42,6 +42,7 @@ typedef struct op_context {
     bool frees;             // It frees space, so a full disk does not prevent it
     bool is_quiet;          // The change does not concern the requests that wait for its key
     bool keeps_result;      // It pops, so its result is kept whole even without an ack
+    bool has_overwritten;   // It is an EXEC that may have replaced or removed a value
     bool forgets_result;    // A retry rebuilds the result, so it is not recorded
     uint8_t command;        // The cause of the changes, if it is not the operation (LOG_CAUSE_COLLECTION)
     uint8_t type;           // For call_open: the collection_type_t of the value
@@ -54,6 +55,7 @@ typedef struct op_context {
     size_t entry_at;        // Offset of the entry in the log
     size_t result_room;     // Space reserved for the result in the entry
     request_key_t request_key;
+    uint64_t old_version;       // Of the value in the reply, if the request has replaced or removed it
     intent_conflict_t conflict; // What a request that waits at the gate is waiting for
     void (*const *handlers) (struct op_context *call); // For RUN: those of op.def, by operation
 } op_context_t;

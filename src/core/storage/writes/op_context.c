@@ -24,6 +24,7 @@
 #include "storage/requests/parking.h"
 #include "protocol/status.h"
 #include "load_ticket.h"
+#include "logged_result.h"
 #include "session_replies.h"
 #include "watch_notes.h"
 
@@ -566,15 +567,6 @@ s_can_keep_failure (op_context_t *call, size_t size, bool whole)
                && dedup_spare_reserve (&call->storage->spare_result, size));
 }
 
-//  On a full disk, the values of a few GETDELs could use up the reserve that all deletions depend on. Such a
-//  result is then kept only in the primary's memory.
-static bool
-s_spares_reserve (const op_context_t *call, bytes_t result)
-{
-    return result.size > SESSION_RESULT_MAX && call->storage->logs.halt == HALT_FULL && !call->keeps_result
-           && call->status == ZGRID_OK;
-}
-
 //  Replication 5, rule 3: failed conditions are recorded as well, or a late duplicate might succeed.
 static void
 s_record (op_context_t *call)
@@ -609,7 +601,8 @@ s_record (op_context_t *call)
         result = dedup_status_only (call->request->id, call->status, room);
     if (call->open) {
         log_entry_session (log, call->entry_at, &call->request_key,
-                           s_spares_reserve (call, result) ? bytes_of (NULL, 0) : result);
+                           result.size > SESSION_RESULT_MAX ? logged_result_choose (call, result, room)
+                                                            : result);
         if (whole)
             log_entry_keep_result (log, call->entry_at);
         s_close (call);

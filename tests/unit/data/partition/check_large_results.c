@@ -80,6 +80,15 @@ TEST (an_ack_frees_only_the_earlier_results_of_its_session)
     ck_assert (large_results_is_empty (&s_large));
 }
 
+TEST (a_request_that_is_applied_late_is_known_to_be_acknowledged)
+{
+    s_record (0, s_key (1, 9, 8), S_LARGE);
+    request_key_t earlier = s_key (1, 7, 7), unanswered = s_key (1, 8, 7), other = s_key (2, 7, 7);
+    ck_assert (large_results_is_acknowledged (&s_large, &earlier));
+    ck_assert (!large_results_is_acknowledged (&s_large, &unanswered));
+    ck_assert (!large_results_is_acknowledged (&s_large, &other));
+}
+
 TEST (ending_a_session_in_one_partition_frees_nothing_in_others)
 {
     s_record (0, s_key (1, 1, 1), S_LARGE);

@@ -59,15 +59,20 @@ s_teardown (void)
 
 TEST_CASE ("session_replies", .teardown = s_teardown, .timeout = TEST_TIMEOUT);
 
-//  Stores a value that exceeds the usual limit for results, and removes it with request 2.
+//  The value exceeds the usual limit for results.
 static void
-s_remove_large_value (halt_t halt)
+s_put_large_value (void)
 {
     static char s_value[2 * SESSION_RESULT_MAX];
     memset (s_value, 'v', sizeof s_value - 1);
     copies_ask (&s_copies, 0, &(copies_ask_t) { .op = OP_PUT, .key = "k", .value = s_value, .id = 1 });
     copies_pump (&s_copies);
-    storage_halt (s_copies.storage[0], halt, s_copies.now);
+}
+
+static void
+s_remove_large_value (void)
+{
+    s_put_large_value ();
     for (int attempt = 0; attempt < 2; attempt++) {
         s_copies.reply_count = 0;
         copies_ask (&s_copies, 0,
@@ -87,7 +92,7 @@ TEST (every_replica_keeps_a_removed_value_until_its_ack)
 {
     storage_config_t config = rig_config (1, 1);
     copies_open_settled (&s_copies, 2, 2, &config);
-    s_remove_large_value (HALT_NONE);
+    s_remove_large_value ();
     ck_assert (!copies_reply (&s_copies, 2)->dropped);
     ck_assert (s_holds_value (0) && s_holds_value (1));
     ck_assert_uint_eq (s_update ("RPUSH", S_ELEMENT, 3, 3), ZGRID_OK);
@@ -97,13 +102,65 @@ TEST (every_replica_keeps_a_removed_value_until_its_ack)
                    && large_results_is_empty (&s_copies.storage[member]->large_results));
 }
 
-TEST (a_full_disk_does_not_spend_its_reserve_on_a_removed_value)
+static bool
+s_logs_value (void)
+{
+    const partition_t *part = s_copies.storage[0]->partitions;
+    return oplog_entry (&part->log, part->sequence).size > SESSION_RESULT_MAX;
+}
+
+//  Stores a large value, and sends a request for its key that stays in the primary's log.
+static void
+s_ask_about_large_value (copies_ask_t ask, bool is_checkpointing, halt_t halt)
 {
     storage_config_t config = rig_config (1, 1);
     copies_open_settled (&s_copies, 2, 2, &config);
-    s_remove_large_value (HALT_FULL);
-    ck_assert (!copies_reply (&s_copies, 2)->dropped);
-    ck_assert (!s_holds_value (1));
+    s_put_large_value ();
+    partition_t *part = s_copies.storage[0]->partitions;
+    unsigned disk_state = part->disk_state;
+    part->disk_state = is_checkpointing ? DISK_CHECKPOINTING : disk_state;
+    s_copies.storage[0]->logs.halt = halt;
+    ask.key = "k";
+    ask.session = 1;
+    ask.id = ask.ack = 2;
+    copies_ask (&s_copies, 0, &ask);
+    part->disk_state = disk_state;
+    ck_assert (s_holds_value (0));
+}
+
+TEST_LOOP (an_old_value_is_logged_only_during_a_snapshot_on_a_disk_with_room, 0, 3)
+{
+    s_ask_about_large_value ((copies_ask_t) { .op = OP_GETDEL }, _i > 0, _i == 2 ? HALT_FULL : HALT_NONE);
+    ck_assert_int_eq (s_logs_value (), _i == 1);
+    copies_run (&s_copies, 100);
+    ck_assert (s_holds_value (1));
+}
+
+TEST (a_failed_condition_logs_only_its_status)
+{
+    s_ask_about_large_value ((copies_ask_t) { .op = OP_CAS, .value = "new", .ifeq = "other" }, false,
+                             HALT_NONE);
+    ck_assert (!s_logs_value ());
+    copies_run (&s_copies, 100);
+    const dedup_t *sessions = &s_copies.storage[1]->partitions->sessions;
+    ck_assert_uint_eq (sessions->recent->done[sessions->recent->first].id, 2);
+    ck_assert_uint_gt (sessions->recent->done[sessions->recent->first].size, 0);
+}
+
+TEST_LOOP (a_transaction_logs_a_large_reply_only_if_it_overwrites_a_value, 0, 2)
+{
+    buf_t records = BUF_INIT;
+    bytes_t key = bytes_str ("k");
+    value_t seconds = value_int (100);
+    wire_add_array (&records, 2);
+    wire_add_array (&records, 0);
+    wire_add_array (&records, 2);
+    wire_request (&records, 1, OP_GET, bytes_str ("map"), &key, NULL, NULL);
+    wire_request (&records, 2, _i ? OP_DEL : OP_EXPIRE, bytes_str ("map"), &key, _i ? NULL : &seconds, NULL);
+    s_ask_about_large_value ((copies_ask_t) { .op = OP_EXEC, .tree = buf_bytes (&records) }, false,
+                             HALT_NONE);
+    ck_assert_int_eq (s_logs_value (), _i);
+    buf_clear (&records);
 }
 
 //  Older members would neither copy such a result nor free it.
@@ -113,7 +170,7 @@ TEST (a_cluster_that_is_not_upgraded_yet_drops_a_removed_value)
     copies_open (&s_copies, 2, 2, &config);
     s_copies.view->level = FEATURE_WHOLE_RESULTS - 1;
     copies_publish (&s_copies, -1);
-    s_remove_large_value (HALT_NONE);
+    s_remove_large_value ();
     ck_assert (copies_reply (&s_copies, 2)->dropped);
 }
 
