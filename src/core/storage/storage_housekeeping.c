@@ -272,6 +272,7 @@ s_tidy (storage_t *self, uint64_t now)
     bool shrinking = memory_targets_tick (self, now);
     bool retrying = replication_ask_for_room (self, now);
     retrying = sessions_expire (self, now) || retrying;
+    retrying = sessions_shed_results (self, now) || retrying;
     bool freeing = lazy_work (&self->pool.lazy, S_FREED_PER_TICK);
     if (shrinking || freeing)
         return 1;

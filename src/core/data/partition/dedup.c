@@ -404,6 +404,16 @@ dedup_status_only (uint64_t id, unsigned status, uint8_t room[SESSION_RESULT_INL
     return buf_bytes (&result);
 }
 
+//  What stands in for a result that is not kept.
+static bytes_t
+s_substitute (const session_request_t *done, uint8_t room[SESSION_RESULT_INLINE])
+{
+    mp_reader_t reader = mp_of (s_result (done));
+    reply_t reply;
+    bool has_failed = wire_next_reply (&reader, &reply) == WIRE_RECORD && reply.status != ZGRID_OK;
+    return has_failed ? dedup_status_only (done->id, reply.status, room) : bytes_of (NULL, 0);
+}
+
 //  Where a request is stored. `done` is NULL if it is not known.
 typedef struct {
     session_table_t *table;
@@ -429,9 +439,12 @@ dedup_drop_result (dedup_t *self, const uint8_t session[SESSION_SIZE], uint64_t 
     const s_place_t place = s_locate (self, session, id);
     if (!place.done || place.done->size <= SESSION_RESULT_INLINE)
         return;
+    uint8_t room[SESSION_RESULT_INLINE];
+    bytes_t substitute = s_substitute (place.done, room);
     s_free_result (place.table, place.session, place.done);
     self->bytes -= place.done->size;
-    place.done->size = 0;
+    (void) s_keep_result (place.done, substitute, NULL); // It is stored inline
+    s_count_result (place.table, place.session, place.done);
 }
 
 size_t
@@ -488,16 +501,6 @@ s_decode_request (bytes_t *encoded, uint64_t *id, s_outcome_t *done)
     done->result = bytes_of (encoded->data, size);
     *encoded = bytes_after (*encoded, size);
     return true;
-}
-
-//  What stands in for a result that the other replica will never get.
-static bytes_t
-s_substitute (const session_request_t *done, uint8_t room[SESSION_RESULT_INLINE])
-{
-    mp_reader_t reader = mp_of (s_result (done));
-    reply_t reply;
-    bool has_failed = wire_next_reply (&reader, &reply) == WIRE_RECORD && reply.status != ZGRID_OK;
-    return has_failed ? dedup_status_only (done->id, reply.status, room) : bytes_of (NULL, 0);
 }
 
 static void

@@ -117,7 +117,7 @@ dedup_record_whole (dedup_t *self, const request_key_t *request, uint64_t seq, b
 bytes_t
 dedup_status_only (uint64_t id, unsigned status, uint8_t room[SESSION_RESULT_INLINE]);
 
-//  Frees the result of a request that its client has acknowledged elsewhere. The request stays known.
+//  Frees the result of a request, which stays known with its status.
 void
 dedup_drop_result (dedup_t *self, const uint8_t session[SESSION_SIZE], uint64_t id);
 

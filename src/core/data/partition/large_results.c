@@ -8,18 +8,19 @@
 #include "base/mem.h"
 
 typedef struct s_result {
-    STAILQ_ENTRY (s_result) place;
+    TAILQ_ENTRY (s_result) place;
     dedup_t *sessions;
     uint64_t id;
     size_t size;
+    uint64_t shed_at;
 } s_result_t;
 
 typedef struct {
     linear_link_t link;
     uint8_t id[SESSION_SIZE];
     uint64_t bytes;
-    uint64_t ack;                     // The highest one so far
-    STAILQ_HEAD (, s_result) results; // In the order in which they were added. Never empty
+    uint64_t ack;                    // The highest one so far
+    TAILQ_HEAD (, s_result) results; // In the order in which they were added. Never empty
 } s_session_t;
 
 static uint64_t
@@ -54,7 +55,7 @@ s_find_or_add (large_results_t *self, const uint8_t id[SESSION_SIZE])
         || !(session = mem_alloc_zero (1, sizeof *session)))
         return NULL;
     memcpy (session->id, id, SESSION_SIZE);
-    STAILQ_INIT (&session->results);
+    TAILQ_INIT (&session->results);
     linear_table_add (&self->by_session, &session->link);
     return session;
 }
@@ -67,7 +68,8 @@ large_results_is_acknowledged (const large_results_t *self, const request_key_t 
 }
 
 void
-large_results_add (large_results_t *self, dedup_t *sessions, const request_key_t *request, size_t size)
+large_results_add (large_results_t *self, dedup_t *sessions, const request_key_t *request, size_t size,
+                   uint64_t shed_at)
 {
     if (request->ack == 0 || dedup_era (request->session) < self->floor
         || dedup_has_room (sessions, request, size))
@@ -78,26 +80,26 @@ large_results_add (large_results_t *self, dedup_t *sessions, const request_key_t
         mem_free (result);
         return;
     }
-    *result = (s_result_t) { .sessions = sessions, .id = request->id, .size = size };
-    STAILQ_INSERT_TAIL (&session->results, result, place);
+    *result = (s_result_t) { .sessions = sessions, .id = request->id, .size = size, .shed_at = shed_at };
+    TAILQ_INSERT_TAIL (&session->results, result, place);
     session->bytes += size;
+    self->sheddable += shed_at ? size : 0;
     if (request->ack > session->ack)
         session->ack = request->ack;
 }
 
-//  Returns false if that was the last result, in which case the session is gone too.
-static bool
-s_forget_first (large_results_t *self, s_session_t *session)
+//  The session is freed together with its last result.
+static void
+s_forget (large_results_t *self, s_session_t *session, s_result_t *result)
 {
-    s_result_t *first = STAILQ_FIRST (&session->results);
-    STAILQ_REMOVE_HEAD (&session->results, place);
-    session->bytes -= first->size;
-    mem_free (first);
-    if (!STAILQ_EMPTY (&session->results))
-        return true;
+    TAILQ_REMOVE (&session->results, result, place);
+    session->bytes -= result->size;
+    self->sheddable -= result->shed_at ? result->size : 0;
+    mem_free (result);
+    if (!TAILQ_EMPTY (&session->results))
+        return;
     linear_table_remove (&self->by_session, &session->link);
     mem_free (session);
-    return false;
 }
 
 void
@@ -109,11 +111,11 @@ large_results_acknowledge (large_results_t *self, const request_key_t *request)
         return;
     if (request->ack > session->ack)
         session->ack = request->ack;
-    for (bool has_more = true; has_more; has_more = s_forget_first (self, session)) {
-        const s_result_t *first = STAILQ_FIRST (&session->results);
-        if (first->id >= session->ack)
-            return;
-        dedup_drop_result (first->sessions, request->session, first->id);
+    for (s_result_t *result = TAILQ_FIRST (&session->results), *next; result && result->id < session->ack;
+         result = next) {
+        next = TAILQ_NEXT (result, place);
+        dedup_drop_result (result->sessions, session->id, result->id);
+        s_forget (self, session, result);
     }
 }
 
@@ -123,17 +125,36 @@ large_results_backlog (const large_results_t *self, const request_key_t *request
     const s_session_t *session = s_find (self, request->session);
     if (!session)
         return (dedup_backlog_t) { 0, false };
-    return (dedup_backlog_t) { session->bytes, STAILQ_FIRST (&session->results)->id < request->id };
+    return (dedup_backlog_t) { session->bytes, TAILQ_FIRST (&session->results)->id < request->id };
 }
 
+typedef struct {
+    large_results_t *self;
+    uint64_t now; // 0: nothing is shed
+} s_sweep_t;
+
 static void
-s_forget_if_old (void *arg, linear_link_t *link)
+s_sweep_session (void *arg, linear_link_t *link)
 {
-    large_results_t *self = arg;
+    const s_sweep_t *sweep = arg;
     s_session_t *session = (s_session_t *) link;
-    if (self->floor == UINT32_MAX || dedup_era (session->id) < self->floor)
-        while (s_forget_first (self, session)) {
-        }
+    bool is_old = sweep->self->floor == UINT32_MAX || dedup_era (session->id) < sweep->self->floor;
+    for (s_result_t *result = TAILQ_FIRST (&session->results), *next; result; result = next) {
+        next = TAILQ_NEXT (result, place);
+        bool is_due = result->shed_at && result->shed_at <= sweep->now;
+        if (is_due)
+            dedup_drop_result (result->sessions, session->id, result->id);
+        if (is_due || is_old)
+            s_forget (sweep->self, session, result);
+    }
+}
+
+void
+large_results_shed (large_results_t *self, uint64_t now)
+{
+    for (uint64_t position = 0; position < LINEAR_TABLE_END && !large_results_is_empty (self);)
+        position = linear_table_visit (&self->by_session, position, LINEAR_TABLE_END, s_sweep_session,
+                                       &(s_sweep_t) { self, now });
 }
 
 void
@@ -142,8 +163,7 @@ large_results_raise_floor (large_results_t *self, uint32_t era)
     if (era <= self->floor)
         return;
     self->floor = era;
-    for (uint64_t position = 0; position < LINEAR_TABLE_END && !large_results_is_empty (self);)
-        position = linear_table_visit (&self->by_session, position, LINEAR_TABLE_END, s_forget_if_old, self);
+    large_results_shed (self, 0);
 }
 
 void

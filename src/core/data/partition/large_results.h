@@ -14,6 +14,7 @@
 //  Initialize with zeros.
 typedef struct {
     linear_table_t by_session;
+    uint64_t sheddable; // Bytes of the results that large_results_shed may drop
     uint32_t floor; // Sessions of older eras have been forgotten
 } large_results_t;
 
@@ -25,9 +26,11 @@ large_results_is_empty (const large_results_t *self)
 
 //  Notes a result that is about to be recorded whole in `sessions`, which must outlive this structure. It is
 //  ignored if it is within the usual limits, or if its request has no ack. Without memory it is ignored too,
-//  and stays until its own partition sees the ack.
+//  and stays until its own partition sees the ack. From `shed_at` on, unless that is 0, large_results_shed
+//  may drop it.
 void
-large_results_add (large_results_t *self, dedup_t *sessions, const request_key_t *request, size_t size);
+large_results_add (large_results_t *self, dedup_t *sessions, const request_key_t *request, size_t size,
+                   uint64_t shed_at);
 
 //  True if another partition is known to have seen this request's ack already. That is common on a backup,
 //  which applies the logs of its partitions in any order.
@@ -42,6 +45,10 @@ large_results_acknowledge (large_results_t *self, const request_key_t *request);
 //  The results that remain for this request's session in all partitions.
 dedup_backlog_t
 large_results_backlog (const large_results_t *self, const request_key_t *request);
+
+//  Drops the results whose time has come, although they have no ack. It visits all results.
+void
+large_results_shed (large_results_t *self, uint64_t now);
 
 //  Forgets the sessions of older eras, whose results the partitions drop themselves.
 void

@@ -48,6 +48,7 @@ struct limits {
     followed_maps_t followed;
     metadata_memory_t metadata;
     uint64_t sessions_checked; // The last view version whose expired sessions have been dropped
+    uint64_t shed_results_at;  // The earliest time for the next large_results_shed
     //  memory_targets.c
     bool is_shrinking, has_requests; // Some partition has that flag
     bool could_ask;                  // At the last tick, it was allowed to ask other members to evict

@@ -14,6 +14,7 @@
 #define S_OVERDRAFT 16           // Sessions may exceed the memory limit by one part in this many
 #define S_SESSION_BYTES 100      // About what a new session takes
 #define S_BACKLOG_MAX (1u << 30) // The bytes of results that a session may hold while memory is plentiful
+#define S_SHED_INTERVAL_MS 1000
 
 //  A partition raises its floor only if it has sessions to drop, so the view has to be checked as well.
 bool
@@ -107,6 +108,18 @@ sessions_admit_result (const op_context_t *call)
     //  One session must leave at least half of the free memory to the others.
     return backlog.bytes < S_BACKLOG_MAX
            && metadata_excess (call->storage, limits_bytes_left (call->storage), backlog.bytes) == 0;
+}
+
+bool
+sessions_shed_results (storage_t *self, uint64_t now)
+{
+    if (self->large_results.sheddable <= sooner (metadata_uncounted_results (self), S_BACKLOG_MAX))
+        return false;
+    if (now >= self->limits->shed_results_at) {
+        large_results_shed (&self->large_results, now);
+        self->limits->shed_results_at = now + S_SHED_INTERVAL_MS;
+    }
+    return true;
 }
 
 //  Returns false if the partition cannot take a log entry now.

@@ -26,12 +26,18 @@ sessions_note_ack (storage_t *self, const request_key_t *request)
         large_results_acknowledge (&self->large_results, request);
 }
 
-//  To be called before a result is recorded whole.
+//  A client that exits without closing never acknowledges its last results. When they take much memory, old
+//  values are dropped after this time, which is far beyond a failover. Popped elements always stay.
+#define SESSIONS_OLD_VALUE_MS 30000
+
+//  To be called before a result is recorded whole. `now` is 0 if the result may hold a popped element.
 static inline void
-sessions_note_result (storage_t *self, partition_t *part, const request_key_t *request, size_t size)
+sessions_note_result (storage_t *self, partition_t *part, const request_key_t *request, size_t size,
+                      uint64_t now)
 {
     if (size > SESSION_RESULT_SMALL)
-        large_results_add (&self->large_results, &part->sessions, request, size);
+        large_results_add (&self->large_results, &part->sessions, request, size,
+                           now ? now + SESSIONS_OLD_VALUE_MS : 0);
 }
 
 //  A session can always hold this many bytes of popped elements in a partition.
@@ -41,6 +47,10 @@ sessions_note_result (storage_t *self, partition_t *part, const request_key_t *r
 //  The call must then wait for an ack, because a removed value would be lost together with its reply.
 bool
 sessions_admit_result (const op_context_t *call);
+
+//  Drops old values if there are too many. Returns true if it has to be called again soon.
+bool
+sessions_shed_results (storage_t *self, uint64_t now);
 
 //  Drops the expired sessions of the partitions whose primary is here. Returns true if some have to wait.
 bool

@@ -290,8 +290,9 @@ s_first_intent (log_entry_t decoded)
     return log_entry_next (&decoded, &change) ? change.key : bytes_of (NULL, 0);
 }
 
+//  `now` is as for sessions_note_result.
 static bool
-s_record_request (storage_t *self, partition_t *part, const log_entry_t *entry, uint64_t seq)
+s_record_request (storage_t *self, partition_t *part, const log_entry_t *entry, uint64_t seq, uint64_t now)
 {
     sessions_note_ack (self, &entry->request);
     if (!entry->whole_result)
@@ -299,7 +300,7 @@ s_record_request (storage_t *self, partition_t *part, const log_entry_t *entry, 
     if (entry->result.size > SESSION_RESULT_SMALL
         && large_results_is_acknowledged (&self->large_results, &entry->request))
         return dedup_record (&part->sessions, &entry->request, seq, bytes_of (NULL, 0));
-    sessions_note_result (self, part, &entry->request, entry->result.size);
+    sessions_note_result (self, part, &entry->request, entry->result.size, now);
     return dedup_record_whole (&part->sessions, &entry->request, seq, entry->result);
 }
 
@@ -324,7 +325,7 @@ s_find_old_value (storage_t *self, const partition_t *part, log_entry_t entry, u
 //  Records a result that refers to an old value, while this replica still has it. If the log is replayed over
 //  a snapshot that lacks the value, the request is left without a result. Returns false if out of memory.
 static bool
-s_resolve_result (storage_t *self, partition_t *part, log_entry_t *entry, uint64_t seq)
+s_resolve_result (storage_t *self, partition_t *part, log_entry_t *entry, uint64_t seq, uint64_t now)
 {
     uint64_t version = log_entry_referred_version (entry->result);
     if (!version)
@@ -337,7 +338,7 @@ s_resolve_result (storage_t *self, partition_t *part, log_entry_t *entry, uint64
     wire_reply (&reply, entry->request.id, ZGRID_OK, value_bytes (entry_value (old)), seq, NULL);
     log_entry_t resolved = *entry;
     resolved.result = buf_bytes (&reply);
-    bool is_recorded = !reply.failed && s_record_request (self, part, &resolved, seq);
+    bool is_recorded = !reply.failed && s_record_request (self, part, &resolved, seq, now);
     buf_clear (&reply);
     return is_recorded;
 }
@@ -349,7 +350,7 @@ replica_apply_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t
     change_t change;
     if (!log_entry_reopen (entry, &decoded))
         return true; // Was validated on arrival
-    if (decoded.whole_result && !s_resolve_result (self, part, &decoded, seq))
+    if (decoded.whole_result && !s_resolve_result (self, part, &decoded, seq, now))
         return false;
     history_recorder_t recorder = { .storage = self, .part = part, .seq = seq, .now = now };
     if (log_entry_begins_with_map (entry, intent_map ()))
@@ -407,5 +408,5 @@ replica_apply_entry (storage_t *self, partition_t *part, bytes_t entry, uint64_t
         if (change.watched)
             history_recorder_add (&recorder, &change);
     }
-    return !decoded.has_session || s_record_request (self, part, &decoded, seq);
+    return !decoded.has_session || s_record_request (self, part, &decoded, seq, 0);
 }

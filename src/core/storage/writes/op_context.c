@@ -608,7 +608,8 @@ s_record (op_context_t *call)
         s_close (call);
     }
     if (whole)
-        sessions_note_result (call->storage, part, &call->request_key, result.size);
+        sessions_note_result (call->storage, part, &call->request_key, result.size,
+                              call->keeps_result ? 0 : call->moment.now);
     dedup_record_with_spare (&part->sessions, &call->request_key, part->sequence, result, whole,
                              &call->storage->spare_result);
 }

@@ -24,7 +24,7 @@ s_key (unsigned session, uint64_t id, uint64_t ack)
 static void
 s_record (unsigned partition, request_key_t key, size_t size)
 {
-    large_results_add (&s_large, &s_partitions[partition], &key, size);
+    large_results_add (&s_large, &s_partitions[partition], &key, size, 0);
     ck_assert (dedup_record_whole (&s_partitions[partition], &key, key.id, bytes_of (s_bytes, size)));
 }
 
@@ -130,6 +130,25 @@ TEST (results_that_their_partitions_have_dropped_are_skipped)
     ck_assert_uint_eq (s_stored (1, 1, 3), 10);
 }
 
+TEST (only_results_whose_time_has_come_are_shed)
+{
+    buf_t failure = BUF_INIT;
+    wire_reply (&failure, 2, ZGRID_EXISTS, value_bytes (bytes_of (s_bytes, S_LARGE)), 9, NULL);
+    s_record (0, s_key (1, 1, 1), S_LARGE);
+    for (uint64_t id = 2; id <= 3; id++) {
+        request_key_t key = s_key (1, id, 1);
+        large_results_add (&s_large, &s_partitions[1], &key, failure.size, 100 * id);
+        ck_assert (dedup_record_whole (&s_partitions[1], &key, id, buf_bytes (&failure)));
+    }
+    large_results_shed (&s_large, 200);
+    ck_assert_uint_eq (s_stored (0, 1, 1), S_LARGE);
+    ck_assert (s_stored (1, 1, 2) > 0 && s_stored (1, 1, 2) <= SESSION_RESULT_INLINE); // Its status stays
+    ck_assert_uint_eq (s_stored (1, 1, 3), failure.size);
+    ck_assert_uint_eq (s_large.sheddable, failure.size);
+    ck_assert_uint_eq (dedup_result_bytes (&s_partitions[1]), failure.size);
+    buf_clear (&failure);
+}
+
 TEST (sessions_are_forgotten_with_their_era)
 {
     for (unsigned session = 0; session < 200; session++)
@@ -144,7 +163,7 @@ TEST_LOOP (a_failed_allocation_leaves_the_result_to_its_partition, 1, 4)
 {
     request_key_t key = s_key (1, 1, 1);
     mem_fail_at ((uint64_t) _i);
-    large_results_add (&s_large, &s_partitions[0], &key, S_LARGE);
+    large_results_add (&s_large, &s_partitions[0], &key, S_LARGE, 0);
     mem_fail_at (0);
     ck_assert (large_results_is_empty (&s_large));
 }

@@ -102,6 +102,27 @@ TEST (every_replica_keeps_a_removed_value_until_its_ack)
                    && large_results_is_empty (&s_copies.storage[member]->large_results));
 }
 
+static void
+s_tick_after (uint64_t ms)
+{
+    copies_run (&s_copies, ms);
+    for (int member = 0; member < s_copies.count; member++)
+        storage_tick (s_copies.storage[member], s_copies.now);
+}
+
+TEST_LOOP (a_removed_value_is_dropped_only_if_it_is_old_and_there_are_too_many, 0, 2)
+{
+    storage_config_t config = rig_config (1, 1);
+    copies_open_settled (&s_copies, 2, 2, &config);
+    s_remove_large_value ();
+    for (int member = 0; member < 2; member++)
+        s_copies.storage[member]->large_results.sheddable += (uint64_t) _i << 30;
+    s_tick_after (SESSIONS_OLD_VALUE_MS - 1000);
+    ck_assert (s_holds_value (0) && s_holds_value (1));
+    s_tick_after (3000);
+    ck_assert (s_holds_value (0) == !_i && s_holds_value (1) == !_i);
+}
+
 static bool
 s_logs_value (void)
 {
