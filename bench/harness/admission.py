@@ -21,6 +21,8 @@ LOGINS = 1000
 PATIENCE = 120  # Seconds for a burst
 PASSWORD = 'correct-horse-battery'
 LOGIN = f'AUTH app {PASSWORD}\r\n'.encode ()
+#  The child processes inherit objects that cannot be pickled, so they must be forked.
+FORK = multiprocessing.get_context ('fork')
 
 
 def _make_keys (build: str, folder: str) -> None:
@@ -142,13 +144,13 @@ def _watch (link: socket.socket, over: multiprocessing.synchronize.Event,
 
 
 def _measure (name: str, plain_port: int, burst: Callable [[], int]) -> None:
-    over = multiprocessing.Event ()
-    results: multiprocessing.Queue [list [float]] = multiprocessing.Queue ()
+    over = FORK.Event ()
+    results: multiprocessing.Queue [list [float]] = FORK.Queue ()
     with socket.create_connection ((HOST, plain_port), PATIENCE) as link:
         link.sendall (f'AUTH watcher {PASSWORD}\r\n'.encode ())
         if link.recv (200) != b'+OK\r\n':
             raise processes.Failed ('the watching client cannot log in')
-        watcher = multiprocessing.Process (target=_watch, args=(link, over, results), daemon=True)
+        watcher = FORK.Process (target=_watch, args=(link, over, results), daemon=True)
         watcher.start ()
         began = time.monotonic ()
         failures = burst ()
