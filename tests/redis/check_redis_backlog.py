@@ -14,6 +14,7 @@ import time
 import redis
 
 import servers
+import plain_redis
 from job_queues import JobSite, redis_url
 from servers import check, say, wait
 
@@ -127,9 +128,9 @@ def kill_endless_script(client):
 def reach_limits():
     for setting, value in (("gateway.script_time", 300), ("gateway.script_steps", 1000000)):
         with servers.one_node(**{setting: value}) as grid:
-            expect_error(start(redis.Redis(*grid.up().address), "EVAL", ENDLESS, 0), setting)
+            expect_error(start(plain_redis.connect(*grid.up().address), "EVAL", ENDLESS, 0), setting)
     with servers.one_node(**{"gateway.script_time": 3600000}) as grid:
-        client, node = redis.Redis(*grid.up().address), grid.living[0]
+        client, node = plain_redis.connect(*grid.up().address), grid.living[0]
         grid.admin("map", "default", "max_entries", "10000")
         client.sadd("set", *range(30000))
         connections = [start(client, "SUNIONSTORE", number, "set") for number in range(30)]
@@ -147,7 +148,7 @@ def reach_limits():
 
 def reach_key_limit():
     with servers.one_node(**{"gateway.deadline": 60000}) as grid:
-        client = redis.Redis(*grid.up().address)
+        client = plain_redis.connect(*grid.up().address)
         expect_error(start(client, "MSETNX", *range(2 * 200001)), "200,000")
         check(client.dbsize() == 0, "a transaction with too many keys was applied in part")
         client.pipeline().mset(dict.fromkeys(range(200000), 1)).execute()
@@ -158,7 +159,7 @@ def read_and_remove_ranges():
     """With a small limits.value_max, these ranges need many pages to read, and are much larger than a log entry."""
     chance = random.Random(1)
     with servers.one_node(**{"limits.value_max": 1 << 18}) as grid:
-        client = redis.Redis(*grid.up().address)
+        client = plain_redis.connect(*grid.up().address)
         members = [b"%06d" % number + (b"x" * 900 if number % 500 == 0 else b"") for number in range(120000)]
         for kind, bounds in (("RANK", (30000, -30001)), ("SCORE", ("(9999", 29999)), ("LEX", ("[030000", "(090000"))):
             client.delete("sorted", "list")
@@ -189,7 +190,7 @@ def combine_in_windows():
     """A command pauses for each window of its sources. In a script it cannot, and must give the same result."""
     chance = random.Random(3)
     with servers.one_node(shared=True) as grid:
-        client = redis.Redis(*grid.up().address)
+        client = plain_redis.connect(*grid.up().address)
         sizes = {"a": 70000, "b": 50000, "few": 700, "some": 20000}
         scores = {key: {b"%d" % number: chance.randrange(100) for number in chance.sample(range(100000), size)}
                   for key, size in sizes.items()}
@@ -232,7 +233,7 @@ def copy_mixed_elements():
     chance = random.Random(2)
     values = [chance.randbytes(chance.choice((0, 1, 9, 9, 9, 40, 600)) if number % 9000 else 200000) for number in range(60000)]
     with servers.one_node(shared=True) as grid:
-        client = redis.Redis(*grid.up().address)
+        client = plain_redis.connect(*grid.up().address)
         for ids in batches(len(values)):
             client.rpush("list", *values[ids.start:ids.stop])
             client.hset("hash", mapping={number: values[number] for number in ids})
@@ -252,7 +253,7 @@ def copy_mixed_elements():
 def fetch_similar_messages():
     """These differ only in bytes that Lua's string hash skips."""
     with servers.one_node(shared=True) as grid:
-        client = redis.Redis(*grid.up().address)
+        client = plain_redis.connect(*grid.up().address)
         bodies = [b"x" * 20000 + b"%05d}" % number for number in range(max(MESSAGES, 1500))]
         for ids in batches(len(bodies), 100):
             client.hset("bodies", mapping={number: bodies[number] for number in ids})
@@ -274,7 +275,7 @@ def fetch_similar_messages():
 def replace_in_full_cache():
     """Two of these lists fit into the map, but three do not."""
     with servers.one_node(shared=True) as grid:
-        client = redis.Redis(*grid.up().address)
+        client = plain_redis.connect(*grid.up().address)
         grid.admin("map", "default", "max_bytes", str(44 << 20))
         grid.admin("map", "default", "policy", "lru")
         client.mset({number: b"x" * 1000 for number in range(2000)})
@@ -292,7 +293,7 @@ def replace_in_full_cache():
 def move_permanent_keys():
     """A map's default TTL applies to new keys, but not to permanent ones that get another name."""
     with servers.one_node(shared=True) as grid:
-        client = redis.Redis(*grid.up().address)
+        client = plain_redis.connect(*grid.up().address)
         client.set("string", 1)
         client.rpush("short", 1)
         client.rpush("long", *[b"x" * 100] * 30000)
@@ -310,7 +311,7 @@ def move_permanent_keys():
 def share_working_memory():
     """Together these commands read far more than gateway.transaction_bytes, so they have to take turns."""
     with servers.one_node(**{"gateway.transaction_bytes": 64 << 20}) as grid:
-        client = redis.Redis(*grid.up().address)
+        client = plain_redis.connect(*grid.up().address)
         for number in range(8):
             client.rpush(number, *[b"x" * 10000] * 2000)
         connections = [start(client, "RENAME", number, "renamed%d" % number) for number in range(8)]
@@ -320,7 +321,7 @@ def share_working_memory():
 
 def read_without_logging():
     with servers.Grid(shared=True) as grid:
-        client = redis.Redis(*grid.up(3).address)
+        client = plain_redis.connect(*grid.up(3).address)
 
         def log_position():
             with servers.cluster.zgp.Peer(grid.context, grid.living[0].endpoint, 30) as peer:
@@ -340,7 +341,7 @@ def read_without_logging():
 
 def exercise(url):
     for database, tag in enumerate(("{tag}", "")):
-        client = redis.Redis.from_url(url.removesuffix("/0"), db=database)
+        client = redis.Redis.from_url(url.removesuffix("/0"), db=database, **plain_redis.DEFAULTS)
         run_scripts(client, tag)
         build_collections(client, tag)
     kill_endless_script(client)

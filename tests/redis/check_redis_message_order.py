@@ -11,6 +11,7 @@ import tempfile
 import redis
 
 import servers
+import plain_redis
 from servers import Grid, check, wait
 from check_cluster_keys import context_of, tool
 from wire import Wire, request
@@ -29,7 +30,7 @@ ROUTES = [
 
 
 def connect(address, **login):
-    return redis.Redis(*address, socket_timeout=60, **login)
+    return plain_redis.connect(*address, socket_timeout=60, **login)
 
 
 def listen(client, *channels):

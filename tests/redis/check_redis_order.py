@@ -5,9 +5,8 @@ SPDX-License-Identifier: MPL-2.0
 """
 from concurrent.futures import ThreadPoolExecutor
 
-import redis
-
 import servers
+import plain_redis
 from servers import check
 
 KEYS = ["step%d" % number for number in range(12)]
@@ -16,18 +15,18 @@ KEYS = ["step%d" % number for number in range(12)]
 def race(grid, rounds, write, observe):
     """One client sends pipelines while three others keep looking at the data."""
     def produce():
-        pipeline = redis.Redis(*grid.address).pipeline(transaction=False)
+        pipeline = plain_redis.connect(*grid.address).pipeline(transaction=False)
         for number in range(1, rounds + 1):
             write(pipeline, number)
             if number % 10 == 0:
                 pipeline.execute()
 
     def watch(address):
-        client = redis.Redis(*address)
+        client = plain_redis.connect(*address)
         while not producer.done():
             observe(client)
 
-    redis.Redis(*grid.address).flushall()
+    plain_redis.connect(*grid.address).flushall()
     with ThreadPoolExecutor(4) as pool:
         producer = pool.submit(produce)
         list(pool.map(watch, (list(grid.addresses.values()) * 3)[:3]))
@@ -58,7 +57,7 @@ def atomic_commands(grid):
             pipeline.delete(*KEYS)
 
     race(grid, 60, write, lambda client: check(len(set(client.mget(KEYS))) == 1, "MGET saw half a command"))
-    client, many = redis.Redis(*grid.address), {"many%d" % number: b"x" for number in range(3000)}
+    client, many = plain_redis.connect(*grid.address), {"many%d" % number: b"x" for number in range(3000)}
     check(client.mset(many) and client.mget(many) == list(many.values()) and client.delete(*many) == len(many),
           "a command with many keys failed")
 

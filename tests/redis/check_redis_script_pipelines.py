@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import redis
 
 import servers
+import plain_redis
 from servers import check
 
 #  KEYS[1] is shared by all clients. ARGV[1] is one client's counter, which the scripts do not declare.
@@ -24,7 +25,7 @@ SCRIPTS = [(200, COUNT + "return count", True, False),
 
 
 def run_client(address, tag, seed):
-    chance, client = random.Random(seed), redis.Redis(*address)
+    chance, client = random.Random(seed), plain_redis.connect(*address)
     counter, count = "%scounter%d" % (tag, seed), 0
     for _ in range(12):
         pipeline, expected = client.pipeline(transaction=False), []
@@ -47,7 +48,7 @@ def run_client(address, tag, seed):
 
 def mix_confined_scripts(address):
     """Scripts that use only their declared keys may overtake each other, but never on one key or past another script."""
-    chance, pipeline = random.Random(1), redis.Redis(*address).pipeline(transaction=False)
+    chance, pipeline = random.Random(1), plain_redis.connect(*address).pipeline(transaction=False)
     counts, expected = [0] * 6, []
     for _ in range(3000):
         number, kind = chance.randrange(6), chance.random()
@@ -66,12 +67,12 @@ def exercise(grid):
     for tag in ("{tag}", ""):
         with ThreadPoolExecutor(6) as pool:
             counts = list(pool.map(run_client, [grid.address] * 6, [tag] * 6, range(6)))
-        check(int(redis.Redis(*grid.address).get(tag + "total")) == sum(counts), "a script was lost or ran twice")
+        check(int(plain_redis.connect(*grid.address).get(tag + "total")) == sum(counts), "a script was lost or ran twice")
 
     def requests():
         return grid.living[0].ask(10, "STATS").value["gateway_asked"]
 
-    before, pipeline = requests(), redis.Redis(*grid.address).pipeline(transaction=False)
+    before, pipeline = requests(), plain_redis.connect(*grid.address).pipeline(transaction=False)
     for _ in range(640):
         pipeline.eval("return redis.call('INCR', KEYS[1])", 1, "joined")
     check(pipeline.execute() == list(range(1, 641)), "the scripts ran out of order")

@@ -11,7 +11,7 @@ from storage import Disk
 from zgp import MISMATCH, NOT_IN_AP_MODE, NOTFOUND, OK, Peer
 
 try:
-    import redis
+    import plain_redis
 except ImportError:
     print("python3-redis is not installed")
     sys.exit(77)
@@ -30,7 +30,7 @@ def store(peer: Peer, given: int) -> int:
 
 
 def check_redis(peer: Peer, node: Node) -> None:
-    client = redis.Redis(node.host, node.client_port, socket_timeout=30)
+    client = plain_redis.connect(node.host, node.client_port, socket_timeout=30)
     script = "return redis.call(ARGV[1], KEYS[1], unpack(ARGV, 2))"
     commands = [["FLUSHDB"], ["FLUSHALL"], ["DEL", KEY, "other"]]
     for name, *rest in (["DEL"], ["UNLINK"], ["GETDEL"], ["EXPIRE", 0], ["PEXPIREAT", 1]):

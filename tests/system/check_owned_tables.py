@@ -16,6 +16,7 @@ from cluster import BUILD, Node, check, main, say, wait, zgp
 from storage import Disk, Site
 
 try:
+    import plain_redis
     import redis
 except ImportError:
     print("python3-redis is not installed")
@@ -201,7 +202,7 @@ def check_claims(peer: zgp.Peer) -> None:
 
 
 def check_routes(node: Node, peer: zgp.Peer) -> None:
-    client = redis.Redis(node.host, node.client_port, socket_timeout=30)
+    client = plain_redis.connect(node.host, node.client_port, socket_timeout=30)
     check_life(peer)
     check_native_writers(peer)
     check_redis_writers(peer, client)

@@ -16,7 +16,7 @@ from cluster import PATIENCE, PURE_ACTORS, SOURCE, Node, check, main, pure_actor
 from storage import Site
 
 try:
-    import redis
+    import plain_redis
 except ImportError:
     print("python3-redis is not installed")
     sys.exit(77)
@@ -92,7 +92,7 @@ def scenario() -> str:
         victim = site.primary(b"jobs")
         survivor = next(node for node in site.living if node is not victim)
         load = site.load()
-        client = redis.Redis(survivor.host, survivor.client_port, socket_timeout=TIMEOUT)
+        client = plain_redis.connect(survivor.host, survivor.client_port, socket_timeout=TIMEOUT)
         with zgrid.connect(survivor.endpoint.replace("tcp", "zgrid"), codec="json", timeout=TIMEOUT) as grid:
             pool = ThreadPoolExecutor()
             loops = [Loop(pool, stop, process_job, grid), Loop(pool, stop, use_redis, client)]

@@ -14,6 +14,7 @@ from cluster import Node, check, main, say, wait, zgp
 from storage import Site
 
 try:
+    import plain_redis
     import redis
 except ImportError:
     print("python3-redis is not installed")
@@ -88,7 +89,7 @@ class Teller(Worker):
             records = [[1, "DECR", MAP, source, amount], [2, "INCR", MAP, target, amount]]
             peer.batch([("TRANSACT", None, None, [[], records]), ("INCR", MAP, random.choice(ACCOUNTS), 0)])
             return not self.stopping.wait(0.005)
-        client = self.clients.setdefault(node.name, redis.Redis(node.host, node.client_port, socket_timeout=3))
+        client = self.clients.setdefault(node.name, plain_redis.connect(node.host, node.client_port, socket_timeout=3))
         if self.kind == "MULTI":
             client.pipeline().decrby(source, amount).incrby(target, amount).execute()
         else:
@@ -200,7 +201,7 @@ def check_large_transaction(site: Site) -> None:
     follower = Follower(site, b"large/", judge, 0.1, commits=True)
     with running(follower):
         follower.sync("before a large transaction")
-        client = redis.Redis(node.host, node.client_port, socket_timeout=60)
+        client = plain_redis.connect(node.host, node.client_port, socket_timeout=60)
         client.eval("for _, key in ipairs(KEYS) do redis.call('SET', key, string.rep('v', 900)) end", len(keys), *keys)
         follower.sync("after a large transaction")
         check(len(follower.copy) == len(keys), "the large transaction is missing")
@@ -261,7 +262,7 @@ def check_loads(site: Site) -> None:
 def check_large_rows(site: Site) -> None:
     """A hash with few rows is stored unsorted. It must still arrive in pieces, even if it becomes sorted meanwhile."""
     node, options = site.nodes["n1"], {"snapshot": True, "rows": True}
-    client = redis.Redis(node.host, node.client_port, socket_timeout=60)
+    client = plain_redis.connect(node.host, node.client_port, socket_timeout=60)
     for key, added in (b"unsorted", 0), (b"growing", 500):
         rows = {b"large%d" % number: b"%d" % number * 700_000 for number in range(8)} | {b"small": b"1"}
         client.hset(key, mapping=rows)

@@ -16,7 +16,7 @@ sys.path.insert(0, os.path.join(os.path.abspath(SOURCE), "clients", "python"))
 import zgrid  # noqa: E402
 
 try:
-    import redis
+    import plain_redis
 except ImportError:
     print("python3-redis is not installed")
     sys.exit(77)
@@ -92,8 +92,8 @@ class Churn(contextlib.ExitStack):
 
     def connect_redis(self, name):
         node, (user, secret) = self.site.nodes[name], credentials(self.site)
-        return redis.Redis(node.host, node.client_port, username=user, password=secret, socket_timeout=TIMEOUT,
-                           decode_responses=True)
+        return plain_redis.connect(node.host, node.client_port, username=user, password=secret, socket_timeout=TIMEOUT,
+                                   decode_responses=True)
 
     def run_round(self):
         self.rounds += 1

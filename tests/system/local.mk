@@ -218,6 +218,7 @@ CLUSTER_TESTS += tests/system/check_repeated_commands.py
 EXTRA_DIST += tests/system/hidden-entries.tar.gz tests/system/tool_runs.py
 CLUSTER_TESTS += tests/system/check_kubernetes_life_cycle.py
 CLUSTER_TESTS += tests/system/check_object_storage.py tests/system/check_redis_guide.py
+EXTRA_DIST += tests/system/plain_redis.py
 EXTRA_DIST += tests/system/manifest.py tests/system/pods.py tests/system/pod_client.py
 CLUSTER_TESTS += tests/system/check_certificate_authority.py tests/system/check_procedures_all.py
 EXTRA_DIST += tests/system/procedures.py tests/system/registry_workers.py
