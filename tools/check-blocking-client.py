@@ -52,7 +52,6 @@ CODE = {
     r"\bAwaitable\[(\w+)\]": r"\1",
     r"\basyncio\.Event\b": "threading.Event",
     r"\basyncio\.sleep\b": "time.sleep",
-    r"\basyncio\.TimeoutError\b": "TimeoutError",
     r"\bTaskRuntime\b": "ThreadRuntime",
     r"\._tasks import\b": "._threads import",
     r"(\._?)streams\b": r"\1sockets",

@@ -46,6 +46,9 @@ class IntegrationSite(SecuredSite):
 
 def run(system: str, scenario: Callable[[IntegrationSite], str]) -> None:
     """Runs a scenario in a network namespace, so that other projects' code can reach nothing but the test's processes."""
+    if sys.version_info < (3, 15):
+        print("Python 3.15 or later is not installed")
+        sys.exit(77)
     if not (PACKAGES / f"{system}.installed").exists() or not WHEELS.exists():
         print(f"{system} is missing; run `./runtests applications`")
         sys.exit(77)

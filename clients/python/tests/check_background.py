@@ -173,9 +173,8 @@ class Cancellations(ServerCase):
                 async with grid.map("m").keep("a", "1", on_state=callback):
                     await until(lambda: len(calls) == 2)
                 await until(lambda: len(logs.records) == 4)
-        for version in sys.version_info, (3, 9):
-            with self.assertLogs("zgrid") as logs, mock.patch("zgrid._tasks.sys", version_info=version):
-                run(main())
+        with self.assertLogs("zgrid") as logs:
+            run(main())
 
     def test_of_all_tasks(self) -> None:
         async def main() -> None:

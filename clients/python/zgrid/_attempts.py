@@ -162,7 +162,8 @@ class Attempt:
         await self._run(([request], len))
         if request.status not in (E.TOOBIG, E.WRONGTYPE):
             for name, reply in zip(names, P.first([request])):
-                _, status, value, version = (*reply, None, 0)[:4]
+                padded: List[Any] = [*reply, None, 0]
+                _, status, value, version = padded[:4]
                 if status <= E.NOTFOUND:
                     self.prefetched[name] = value if status == E.OK else None, version or 0
 

@@ -10,8 +10,8 @@ import socket
 import threading
 import time
 from time import monotonic
-from typing import (Any, Callable, Coroutine, Dict, ItemsView, Iterable, Iterator, Mapping, MutableMapping, Optional, Tuple, Type,
-                    TypeVar, Union, ValuesView, overload)
+from typing import (Any, Callable, Coroutine, Dict, ItemsView, Iterable, Iterator, MutableMapping, Optional, Tuple, Type, TypeVar,
+                    Union, ValuesView, overload)
 
 from . import _plans as P, errors as E
 from ._attempts import Attempt
@@ -33,7 +33,7 @@ from ._locks import LockState
 from ._near import Near
 from ._network import dial, in_background
 from ._owned import OwnedState
-from ._plans import Entry, Key, MISSING, Plan, Reply
+from ._plans import Entry, Key, MISSING, Plan, Reply, ValuesByKey
 from ._queues import QueueState
 from ._runtime import NO_FENCE, StateCallback, complete
 from ._settings import File, settings_of
@@ -250,7 +250,7 @@ class Map(MutableMapping[Any, Any]):
             return complete(Bulk(self._grid._runtime, self._run_async, self._plans).get_many(keys, self._fence(fence)))
         return self._run(self._plans.get_many(keys, self._fence(fence)))
 
-    def set_many(self, values: Mapping[Key, Any], *, ttl: Optional[Duration] = None,
+    def set_many(self, values: ValuesByKey, *, ttl: Optional[Duration] = None,
                  fence: Optional[int] = NO_FENCE) -> None:
         """Stores all, each on its own, in one message for each server."""
         if len(values) > DIRECT_MAX:
@@ -600,7 +600,7 @@ class Subscription:
                 except BaseException as fault:
                     self._hang_up()
                     self._topics.disconnected()
-                    if isinstance(fault, E.Error) or not isinstance(fault, (OSError, Broken, TimeoutError)):
+                    if isinstance(fault, E.Error) or not isinstance(fault, (OSError, Broken)):
                         raise
                     attempts.failed(endpoint, fault)
             time.sleep(AGAIN)

@@ -15,6 +15,8 @@ from ._wire import BRACE, slot_of
 from .codecs import Codec, decode, encode
 
 Key = Union[str, bytes]
+#  Mapping is invariant in its keys, so Mapping[Key, Any] alone would reject a dict[str, Any].
+ValuesByKey = Union[Mapping[str, Any], Mapping[bytes, Any], Mapping[Key, Any]]
 T = TypeVar("T")
 Plan = Tuple[List[Request], Callable[[List[Request]], T]]
 Taken = Tuple[str, bytes, int, Optional[Key]]  # A job's receipt, data, number of deliveries, and failure reason
@@ -308,7 +310,7 @@ class Plans:
         return [self._write("PUT", key, data, None, **condition, **options)], \
             lambda requests: requests[0].status != E.MISMATCH and held(requests)
 
-    def set_many(self, values: Mapping[Key, Any], ttl: Optional[Duration], fence: Optional[int]) -> Plan[None]:
+    def set_many(self, values: ValuesByKey, ttl: Optional[Duration], fence: Optional[int]) -> Plan[None]:
         options = self.times(ttl)
         if fence is not None:
             options["fence"] = fence

@@ -13,8 +13,7 @@ from ._wire import Login, User
 
 PEM_MAX = 16 << 20
 KEY_FILE_MAX = 65536
-REREAD_PAUSE = 1.0       # Seconds
-PARTIAL_CHAIN = 0x80000  # ssl.VERIFY_X509_PARTIAL_CHAIN, which Python 3.9 does not name
+REREAD_PAUSE = 1.0  # Seconds
 
 
 def _socket_class() -> Type[ssl.SSLSocket]:
@@ -49,7 +48,8 @@ class Safety:
         options = options or {}
         self.user: User = Login(options["user"], options["password"]) if "user" in options else None
         self.context: Optional[ssl.SSLContext] = None  # None for plain connections
-        self.paths = {name: _absolute(options[name]) for name in ("key", "ca", "cert", "cert_key") if name in options}
+        self.paths: Dict[str, str] = {
+            name: _absolute(options[name]) for name in ("key", "ca", "cert", "cert_key") if name in options}
         self.contents: List[bytes] = []  # The files that the context was made from
         self.socket_class: object = None
         self.is_suspect, self.reread_at = False, 0.0
@@ -129,7 +129,7 @@ def _context_of(options: Dict[str, Any]) -> ssl.SSLContext:
     except OSError as fault:
         raise ValueError("the ca file %s has no valid PEM certificate: %s" % (options.get("ca"), fault)) from None
     if "ca" in options:  # Every certificate in the file is trusted, even without its authority.
-        context.verify_flags |= PARTIAL_CHAIN
+        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     if "cert" in options:
         try:
             #  The empty password keeps OpenSSL from prompting on the terminal.

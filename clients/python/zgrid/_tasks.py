@@ -5,7 +5,6 @@ SPDX-License-Identifier: MPL-2.0
 import asyncio
 import inspect
 import os
-import sys
 from contextlib import asynccontextmanager, suppress
 from time import monotonic
 from typing import Any, AsyncIterator, Callable, Coroutine, Optional, Set, TypeVar
@@ -159,24 +158,15 @@ class TaskRuntime(Runtime):
         return await result if inspect.isawaitable(result) else result
 
     async def call_back(self, callback: Callable[..., Any], argument: Any, name: str, owner: str) -> None:
-        inner: Optional["asyncio.Future[Any]"] = None
         try:
             result = callback(argument)
             if inspect.isawaitable(result):
-                if sys.version_info < (3, 11):  # Without Task.cancelling, only a second task shows who was cancelled.
-                    result = inner = asyncio.ensure_future(result)
-                    await asyncio.wait([inner])
-                    inner = None
                 await result
         except (KeyboardInterrupt, SystemExit, GeneratorExit):  # These end the whole program.
             raise
         except BaseException as fault:
-            if inner is not None:
-                inner.cancel()
+            if isinstance(fault, asyncio.CancelledError) and (task := asyncio.current_task()) and task.cancelling():
                 raise
-            if sys.version_info >= (3, 11):
-                if isinstance(fault, asyncio.CancelledError) and (task := asyncio.current_task()) and task.cancelling():
-                    raise
             log.exception("the %s callback of %s failed", name, owner)
 
     def unless_exiting(self, function: Callable[[], None]) -> None:
@@ -194,12 +184,9 @@ class TaskRuntime(Runtime):
         return asyncio.Event()
 
     async def wait(self, event: asyncio.Event, seconds: float) -> bool:
-        """Before Python 3.12, asyncio.wait_for can swallow a cancellation, so it is not used here."""
-        waiting = asyncio.create_task(event.wait())
-        try:
-            await asyncio.wait([waiting], timeout=None if seconds == NEVER else max(seconds, 0.0))
-        finally:
-            waiting.cancel()
+        with suppress(TimeoutError):
+            async with asyncio.timeout(None if seconds == NEVER else seconds):
+                await event.wait()
         return event.is_set()
 
     def spawn(self, coroutine: Coroutine[Any, Any, None], aborted: Aborted = None) -> None:

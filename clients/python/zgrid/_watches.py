@@ -129,7 +129,7 @@ class WatchState:
     def take(self) -> Change:
         """The cursor moves first, so that the program can continue after a value that cannot be decoded."""
         record = self.pending.popleft()
-        mark, checkpoint = (*record, None)[5:7]
+        mark, checkpoint = record[5], record[6] if len(record) > 6 else None
         self.cursor, self.in_snapshot = (checkpoint or self.cursor + mark, self.in_snapshot) if self.pending else self.final
         kind, key, value, version, ttl = change_of(record)
         if kind != "collection":

@@ -151,7 +151,7 @@ class Frames:
 
     def _greeting(self) -> int:
         """Reads it; where the frames begin."""
-        if self.rest[:1] not in (b"", b"\xff") or (len(self.rest) > 9 and not self.rest[9] & 1):
+        if (self.rest and self.rest[0] != 0xFF) or (len(self.rest) > 9 and not self.rest[9] & 1):
             raise Broken("not a zgrid server: it sent %r" % bytes(self.rest[:20]))
         if len(self.rest) > 10 and self.rest[10] < 3:
             raise Broken("the server uses a ZMTP version older than 3.0")

@@ -11,7 +11,7 @@ import asyncio
 import contextlib
 import copy
 from time import monotonic
-from typing import (Any, AsyncIterator, Awaitable, Callable, Coroutine, Dict, Generator, Iterable, Mapping, Optional,
+from typing import (Any, AsyncIterator, Awaitable, Callable, Coroutine, Dict, Generator, Iterable, Optional,
                     Protocol, Tuple, Type, TypeVar, Union, overload)
 
 from . import _plans as P
@@ -34,7 +34,7 @@ from ._loading import load, load_deadline
 from ._locks import LockState
 from ._near import Near
 from ._owned import OwnedState
-from ._plans import MISSING, Entry, Key, Plan, Reply
+from ._plans import MISSING, Entry, Key, Plan, Reply, ValuesByKey
 from ._queues import QueueState
 from ._runtime import NO_FENCE, StateCallback
 from ._settings import File, settings_of
@@ -293,7 +293,7 @@ class Map:
             return await Bulk(self._grid._runtime, self._run, self._plans).get_many(keys, self._fence(fence))
         return await self._run(self._plans.get_many(keys, self._fence(fence)))
 
-    async def set_many(self, values: Mapping[Key, Any], *, ttl: Optional[Duration] = None,
+    async def set_many(self, values: ValuesByKey, *, ttl: Optional[Duration] = None,
                        fence: Optional[int] = NO_FENCE) -> None:
         """Stores all, each on its own, in one message for each server."""
         if len(values) > DIRECT_MAX:
@@ -618,7 +618,7 @@ class Subscription:
                 except BaseException as fault:
                     self._hang_up()
                     self._topics.disconnected()
-                    if isinstance(fault, E.Error) or not isinstance(fault, (OSError, Broken, asyncio.TimeoutError)):
+                    if isinstance(fault, E.Error) or not isinstance(fault, (OSError, Broken)):
                         raise
                     attempts.failed(endpoint, fault)
             await asyncio.sleep(AGAIN)
