@@ -15,7 +15,7 @@ from typing import Any, Awaitable, Callable
 
 import glide
 import glide_sync
-import redis.asyncio  # type: ignore[import]
+import redis.asyncio
 import zgrid.aio
 
 ROUNDS = int(os.environ.get("ROUNDS", "5"))

@@ -5,7 +5,7 @@
 #  among them. tests/system/check_client_sources.sh checks the clients, including the Python client's types.
 #  SPDX-License-Identifier: MPL-2.0
 cd "${srcdir:-.}" || exit 1
-python=/usr/bin/python3
+python=${TEST_PYTHON:-/usr/bin/python3}
 failed=0
 missing=
 directories="src tests examples bench tools packaging clients doc"
@@ -49,11 +49,12 @@ if [ -n "$typed" ] && installed mypy $python -c 'import mypy'; then
     cache=$(mktemp -d) || exit 1
     trap 'rm -rf "$cache"' EXIT
     #  Each directory is checked separately, because scripts in different ones may have the same name. mypy
-    #  gives all scripts without a suffix the same name, unless it treats them as modules.
+    #  gives all scripts without a suffix the same name, unless it treats them as modules. Debian's mypy reports
+    #  libraries without stubs in spite of --ignore-missing-imports, so that error is also disabled.
     for directory in $(echo "$typed" | sed 's|/[^/]*$||' | sort -u); do
         echo "$typed" | grep -x "$directory/[^/]*" | MYPYPATH=clients/python xargs $python -m mypy --strict \
-            --scripts-are-modules --follow-imports=silent --ignore-missing-imports --cache-dir="$cache" \
-            || failed=1
+            --scripts-are-modules --follow-imports=silent --ignore-missing-imports --disable-error-code=import \
+            --cache-dir="$cache" || failed=1
     done
 fi
 [ -z "$missing" ] || echo "not installed:$missing"

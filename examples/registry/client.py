@@ -6,7 +6,7 @@ import zmq
 
 
 def connect() -> "zmq.Socket[bytes]":
-    new = zmq.Context.instance().socket(zmq.REQ)
+    new: zmq.Socket[bytes] = zmq.Context.instance().socket(zmq.REQ)
     new.setsockopt(zmq.LINGER, 0)
     new.connect(sys.argv[1])
     return new
