@@ -6,18 +6,29 @@
 #  SPDX-License-Identifier: MPL-2.0
 set -e
 folder=${1:?a folder is missing}
-python="cachelib==0.13.0"
-wheels="setuptools==80.9.0 msgpack==1.1.2"
-frameworks="Django==5.2.8 asgiref==3.14.0 sqlparse==0.6.1 Flask==3.1.3 Flask-Caching==2.5.1
+python=${TEST_PYTHON:-/usr/bin/python3}
+#  Django 6 needs a newer Python than that of Debian 12.
+django=Django==6.1.4
+"$python" -c 'import sys; sys.exit(sys.version_info < (3, 12))' || django=Django==5.2.20
+sources="cachelib==0.17.2"
+wheels="setuptools==84.2.1 msgpack==1.2.4"
+frameworks="$django asgiref==3.14.1 sqlparse==0.6.1 Flask==3.1.3 Flask-Caching==2.5.1
     Flask-Session==0.8.0 blinker==1.9.0 cachelib==0.17.2 click==8.5.1 itsdangerous==2.2.0 Jinja2==3.1.6
     MarkupSafe==3.0.4 msgspec==0.23.0 Werkzeug==3.1.9
     gevent==26.9.0 greenlet==3.5.6 zope.event==6.2 zope.interface==8.7"
 if [ "$2" = django ]; then
-    python="$python Django==5.2.8"
+    sources="$sources $django"
 fi
 suite="@keyv/test-suite@2.1.2"
-node="keyv@5.6.0 bignumber.js@9 json-bigint@1 timekeeper@2 eslint@9 @types/node@20"
-if [ "$(cat "$folder/installed" 2>/dev/null)" = "$python $wheels $frameworks $suite $node" ]; then
+#  The suite is written for Keyv 5 and bignumber.js 9. Debian's TypeScript cannot read the types of Node.js 26.
+node="keyv@6.3.0 keyv5@npm:keyv@5.6.0 bignumber.js@9 json-bigint@1 timekeeper@2
+    eslint@10 typescript@7 @types/node@26"
+if ! node --version 2> /dev/null | grep -qE '^v(2[6-9]|[3-9][0-9])'; then
+    echo "Node.js 26 or later is not installed, so its packages are left out"
+    node=
+fi
+contents="$("$python" --version) $sources $wheels $frameworks $suite $node"
+if [ "$(cat "$folder/installed" 2>/dev/null)" = "$contents" ]; then
     exit 0
 fi
 rm -rf "$folder"
@@ -27,9 +38,9 @@ cd "$folder"
 #  The tests of Python's packages are in the source distributions alone
 get_python ()
 {
-    pip="/usr/bin/python3 -m pip --disable-pip-version-check --quiet"
+    pip="$python -m pip --disable-pip-version-check --quiet"
     #  shellcheck disable=SC2086
-    $pip download --no-deps --no-binary :all: --dest sources $python
+    $pip download --no-deps --no-binary :all: --dest sources $sources
     for archive in sources/*.tar.gz; do
         tar -xzf "$archive" -C sources
         rm "$archive"
@@ -51,6 +62,6 @@ get_node ()
 }
 
 get_python &
-get_node
+[ -z "$node" ] || get_node
 wait $!
-echo "$python $wheels $frameworks $suite $node" > installed
+echo "$contents" > installed

@@ -2,23 +2,26 @@
 #  installers.sh: functions for the download scripts, which source this file and run with `set -e`.
 #  SPDX-License-Identifier: MPL-2.0
 
+python=${TEST_PYTHON:-/usr/bin/python3}
+
 #  install NAME FUNCTION PACKAGE...: calls the function in the empty directory NAME
 install ()
 {
     name=$1
     installer=$2
     shift 2
-    [ "$(cat "$name.installed" 2>/dev/null)" != "$*" ] || return 0
+    #  Packages that pip has installed work only with the same release of Python.
+    contents="$* $("$python" --version)"
+    [ "$(cat "$name.installed" 2>/dev/null)" != "$contents" ] || return 0
     rm -rf "$name" "$name.installed"
     mkdir "$name"
     (cd "$name" || exit; "$installer" "$@")
-    echo "$*" > "$name.installed"
+    echo "$contents" > "$name.installed"
 }
 
 from_pypi ()
 {
-    /usr/bin/python3 -m pip --disable-pip-version-check --quiet install --root-user-action=ignore \
-        --target . "$@"
+    "$python" -m pip --disable-pip-version-check --quiet install --root-user-action=ignore --target . "$@"
 }
 
 #  from_debian RELEASE PACKAGE...: unpacks packages of any Debian release, without installing them or their

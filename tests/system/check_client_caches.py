@@ -32,7 +32,7 @@ def commands():
         yield name, [sys.executable, "-B", os.path.join(tests, "check_%s.py" % name.lower())], [
             os.path.join(source[0], "tests"), os.path.join(source[0], "src"), source[0], os.path.join(PACKAGES, "python")]
     yield "frameworks", [sys.executable, "-B", os.path.join(tests, "check_frameworks.py")], [os.path.join(PACKAGES, "python")]
-    if shutil.which("node"):
+    if os.path.isdir(os.path.join(PACKAGES, "node_modules")):
         shutil.copy(os.path.join(CLIENTS, "node", "test", "keyv.test.js"), PACKAGES)
         yield "Keyv", ["node", os.path.join(PACKAGES, "keyv.test.js")], []
 

@@ -10,14 +10,15 @@ no | "") ;;
     ;;
 esac
 packages=${CLIENT_PACKAGES:-$(cd "${ZGRID_BUILD:-.}" && pwd)/client-packages}/node_modules
+python=${TEST_PYTHON:-/usr/bin/python3}
 cd "${ZGRID_SOURCE:-.}" || exit 1
 folder=$(mktemp -d) || exit 1
 trap 'rm -rf "$folder"' EXIT
 
 look_python ()
 {
-    /usr/bin/python3 -m mypy --version && cd clients/python || return 77
-    /usr/bin/python3 -m mypy --strict --cache-dir=/dev/null zgrid
+    "$python" -m mypy --version && cd clients/python || return 77
+    "$python" -m mypy --strict --cache-dir=/dev/null zgrid
 }
 
 look_go ()
@@ -37,13 +38,13 @@ look_java ()
 
 look_node ()
 {
-    [ -x "$packages/.bin/eslint" ] && command -v tsc && cd clients/node || return 77
+    [ -x "$packages/.bin/eslint" ] && cd clients/node || return 77
     "$packages/.bin/eslint" -c eslint.config.js . \
         && "$packages/.bin/eslint" -c eslint.config.js --stdin --stdin-filename worker.mjs \
             < ../../examples/registry/worker.mjs \
         && "$packages/.bin/eslint" -c eslint.config.js --stdin --stdin-filename followers.mjs \
             < ../../bench/followers/followers.mjs \
-        && tsc --noEmit --strict --skipLibCheck --target es2022 --module nodenext \
+        && "$packages/.bin/tsc" --noEmit --strict --skipLibCheck --target es2022 --module nodenext \
             --typeRoots "$packages/@types" --types node test/types.ts
 }
 

@@ -6,7 +6,9 @@ set -e
 folder=${1:?a folder is missing}
 schemas="kubernetes-validate==1.37.0"
 packages="prometheus haproxy restic"
-[ "$(cat "$folder/installed" 2>/dev/null)" != "$packages $schemas" ] || exit 0
+python=${TEST_PYTHON:-/usr/bin/python3}
+contents="$packages $schemas $("$python" --version)"
+[ "$(cat "$folder/installed" 2>/dev/null)" != "$contents" ] || exit 0
 rm -rf "$folder"
 mkdir -p "$folder"
 cd "$folder"
@@ -16,5 +18,5 @@ for package in $packages; do
     rm "$package"_*.deb
 done
 ln -s ../sbin/haproxy usr/bin/haproxy
-/usr/bin/python3 -m pip --disable-pip-version-check --quiet install --target python "$schemas"
-echo "$packages $schemas" > installed
+"$python" -m pip --disable-pip-version-check --quiet install --target python "$schemas"
+echo "$contents" > installed

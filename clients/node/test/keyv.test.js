@@ -4,7 +4,8 @@
 import assert from 'node:assert/strict';
 import { after, afterEach, beforeEach, describe, it } from 'node:test';
 import * as suites from '@keyv/test-suite';
-import Keyv from 'keyv';
+import Keyv6 from 'keyv';
+import Keyv5 from 'keyv5';
 
 const { connect } = await import(`${process.env.ZGRID_CLIENT}/index.js`);
 const { KeyvZgrid } = await import(`${process.env.ZGRID_CLIENT}/keyv.js`);
@@ -22,14 +23,22 @@ const expect = (found) => ({
   not: { toBeNull: () => assert.notEqual(found, null), toBe: (other) => assert.notEqual(found, other) },
 });
 expect.assertions = () => {};
-const test = { beforeEach, afterEach, it: (name, run) => it(name, () => run({ expect })) };
 
-for (const name of ['keyvApiTests', 'keyvValueTests', 'keyvNamespaceTest', 'keyvIteratorTests'])
-  describe(name, () => suites[name](test, Keyv, () => new KeyvZgrid(grid)));
+//  The suite is written for Keyv 5. In Keyv 6, deleteMany resolves to an array.
+const ONLY_KEYV_5 = '.deleteMany([keys]) with nonexistent keys resolves to false';
 
-it('keeps namespaces apart when Keyv does not prefix the keys', async () => {
+for (const [version, Keyv] of [[5, Keyv5], [6, Keyv6]]) {
+  const test = {
+    beforeEach, afterEach, it: (name, run) => it(name, { skip: version > 5 && name === ONLY_KEYV_5 }, () => run({ expect })),
+  };
+  for (const name of ['keyvApiTests', 'keyvValueTests', 'keyvNamespaceTest', 'keyvIteratorTests'])
+    describe(`${name} with Keyv ${version}`, () => suites[name](test, Keyv, () => new KeyvZgrid(grid)));
+  it(`keeps namespaces apart when Keyv ${version} does not prefix the keys`, () => checkBareKeys(Keyv, `bare ${version}`));
+}
+
+async function checkBareKeys(Keyv, map) {
   const [one, other] = ['one', 'other'].map((namespace) => (
-    new Keyv({ store: new KeyvZgrid(grid, { map: 'bare' }), namespace, useKeyPrefix: false })));
+    new Keyv({ store: new KeyvZgrid(grid, { map }), namespace, useKeyPrefix: false })));
   assert.deepEqual(await one.setMany([{ key: 'a:b', value: null }]), [true]);
   await other.set('a:b', 2);
   const found = [];
@@ -37,7 +46,7 @@ it('keeps namespaces apart when Keyv does not prefix the keys', async () => {
   assert.deepEqual(found, [['a:b', null]]);
   await one.clear();
   assert.deepEqual([await one.has('a:b'), await other.get('a:b')], [false, 2]);
-  await grid.map('bare', { codec: 'text' }).set('from 0.2', '{"value":3}');
+  await grid.map(map, { codec: 'text' }).set('from 0.2', '{"value":3}');
   assert.deepEqual([await one.get('from 0.2'), await one.delete('from 0.2'), await one.has('from 0.2')], [3, true, false]);
-});
+}
 after(() => grid.close());

@@ -16,13 +16,14 @@ sys.modules["xprocess"] = types.SimpleNamespace(ProcessStarter=object)  # type: 
 
 from clear import ClearTests  # noqa: E402
 from common import CommonTests  # noqa: E402
+from delete_many_with_prefix import DeleteManyWithPrefixTests  # noqa: E402
 from has import HasTests  # noqa: E402
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from zgrid.cachelib import ZgridCache, flask_cache  # noqa: E402
 
 
-class ZgridTests(CommonTests, ClearTests, HasTests):
+class ZgridTests(CommonTests, ClearTests, DeleteManyWithPrefixTests, HasTests):
     def cache_factory(self, **options):
         cache = ZgridCache(map="cachelib", **options)
         cache.clear()

@@ -80,7 +80,7 @@ while read -r library version <&3; do
     '#'*) ;;
     redis-py-*)
         install "$library-$version" from_pypi "redis==$version"
-        launcher env "PYTHONPATH=$directory" /usr/bin/python3 -B "$here/redis_py_steps.py"
+        launcher env "PYTHONPATH=$directory" "$python" -B "$here/redis_py_steps.py"
         ;;
     ioredis-* | node-redis-*)
         launcher env "NODE_PATH=$top/node/node_modules" node "$here/node/steps.js" "$library" "$version"

@@ -11,7 +11,8 @@ mkdir -p "${1:?a directory is missing}"
 cd "$1"
 
 install celery from_pypi celery==5.7.0 kombu==5.7.0 redis==8.2.1
-install faststream from_pypi faststream==0.7.8 redis==7.4.1
+#  FastStream does not accept redis-py 8 yet.
+install faststream from_pypi faststream==0.7.9 redis==7.4.1
 sh "$here/../node/install.sh" node "$here/node"
 #  Debian 12 has only Sidekiq 6. The packages of later releases work, because they are pure Ruby.
 if [ -x "$(command -v ruby)" ] && [ -x "$(command -v apt-get)" ]; then
@@ -29,7 +30,7 @@ else
 fi
 [ "$2" = all ] || exit 0
 
-install python from_pypi rq==3.1.0 dramatiq==2.2.1 huey==3.5.5 channels==4.3.2 channels-redis==4.3.0 \
+install python from_pypi rq==3.1.0 dramatiq==2.2.1 huey==3.6.3 channels==4.3.2 channels-redis==4.3.0 \
     redis==8.2.1
 #  Flask-Limiter does not accept redis-py 8 yet
 install limiter from_pypi flask-limiter==4.1.1 limits==5.8.0 redis==7.4.1

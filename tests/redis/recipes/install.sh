@@ -5,18 +5,17 @@
 #  SPDX-License-Identifier: MPL-2.0
 set -e
 here=$(cd "$(dirname "$0")" && pwd)
+#  shellcheck source=tests/redis/installers.sh
+. "$here/../installers.sh"
 mkdir -p "${1:?a folder is missing}"
 folder=$(cd "$1" && pwd)
-#  Django 6 needs a newer Python than that of Debian 12
-python="redis==8.2.1 valkey==6.2.0 Django==5.2.20 django-redis==7.0.0"
 
-if [ "$(cat "$folder/python.installed" 2>/dev/null)" != "$python" ]; then
-    rm -rf "$folder/python" "$folder/python.installed"
-    #  shellcheck disable=SC2086
-    /usr/bin/python3 -m pip --disable-pip-version-check --quiet install --root-user-action=ignore \
-        --target "$folder/python" $python
-    echo "$python" > "$folder/python.installed"
-fi
+#  Django 6 needs a newer Python than that of Debian 12.
+(
+    cd "$folder"
+    install python from_pypi redis==8.2.1 valkey==6.2.0 django-redis==7.0.0 \
+        "Django==6.1.4; python_version >= '3.12'" "Django==5.2.20; python_version < '3.12'"
+)
 sh "$here/../node/install.sh" "$folder/node" "$here/node"
 sh "$here/../queues/install.sh" "$folder/queues" "$2"
 sh "$here/../sentinel/install.sh" "$folder/sentinel"

@@ -14,8 +14,7 @@ salt_from_source ()
 {
     version=$1
     shift
-    /usr/bin/python3 -m pip --disable-pip-version-check --quiet download --no-deps --no-binary salt \
-        "salt==$version"
+    "$python" -m pip --disable-pip-version-check --quiet download --no-deps --no-binary salt "salt==$version"
     archive=salt-$version.tar.gz
     from_pypi "./$archive" "$@"
     mkdir upstream
@@ -25,6 +24,6 @@ salt_from_source ()
 }
 
 #  The suite of tooz imports its other drivers, and therefore their libraries.
-install tooz from_pypi tooz==9.2.0 pytest==9.2.0 testtools==2.9.2 fixtures==4.3.2 etcd3gw==2.7.0 \
+install tooz from_pypi tooz==9.2.0 pytest==9.2.0 testtools==2.9.2 fixtures==4.3.2 etcd3gw==2.8.0 \
     pymemcache==4.0.0 redis==8.2.1 sysv-ipc==1.2.0
 install salt salt_from_source 3008.4 pytest==9.2.0 mock==5.2.0
