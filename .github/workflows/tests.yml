@@ -29,7 +29,7 @@ jobs:
     outputs:
       steps: ${{ steps.list.outputs.steps }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - id: list
@@ -55,28 +55,70 @@ jobs:
       options: --init --shm-size=1g ${{ matrix.step != 'ci' && '--privileged' || '' }}
     steps:
       # Without git, the checkout action downloads an archive that has no history.
-      - name: Install git
+      - name: Install git and download tools
         run: |
           apt-get update
-          apt-get install -y --no-install-recommends ca-certificates git
+          apt-get install -y --no-install-recommends bzip2 ca-certificates curl git
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
       # The upgrade tests build earlier releases from the history.
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
-      # Debian 12's Go is too old for the Go client. ./runtests installs the other languages.
-      - uses: actions/setup-go@v5
+      # Debian 12's languages are older than the project requires, and ./runtests would skip their tests.
+      - uses: actions/setup-go@v7
         with:
-          go-version: stable
+          go-version: "1.27"
           cache: false
+      - uses: actions/setup-java@v6
+        with:
+          distribution: temurin
+          java-version: "25"
+      - uses: actions/setup-node@v7
+        with:
+          node-version: "26"
+      - uses: dtolnay/rust-toolchain@v1
+        with:
+          toolchain: "1.100"
+          components: clippy, rustfmt
+      - name: Install Maven
+        env:
+          VERSION: 3.10.3
+          RELEASES: https://repo.maven.apache.org/maven2/org/apache/maven/apache-maven
+        run: |
+          curl -fsSL -o /opt/maven.tar.gz "$RELEASES/$VERSION/apache-maven-$VERSION-bin.tar.gz"
+          tar -xzf /opt/maven.tar.gz -C /opt
+          echo "/opt/apache-maven-$VERSION/bin" >> "$GITHUB_PATH"
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+          generate-run-shell: false
+      # These come from conda-forge, because actions/setup-python has builds only for Ubuntu. Only the commands
+      # go on the path, and GCC uses Debian's headers and libraries instead of its own.
+      - name: Install Python, CMake and GCC
+        run: |
+          python=$(cat .python-version)
+          micromamba create --yes --prefix /opt/tools --override-channels --channel conda-forge \
+            "python=$python" cmake=4.4
+          micromamba create --yes --prefix /opt/gcc --override-channels --channel conda-forge \
+            gcc_impl_linux-64=16 gxx_impl_linux-64=16
+          ln -s "/opt/tools/bin/python$python" /opt/tools/bin/cmake /usr/local/bin
+          arch=x86_64-linux-gnu
+          flags="--sysroot=/ -B/usr/lib/$arch -idirafter /usr/include/$arch -Wl,-rpath-link,/usr/lib/$arch"
+          for name in gcc g++; do
+            printf '#!/bin/sh\nexec /opt/gcc/bin/x86_64-conda-linux-gnu-%s %s "$@"\n' "$name" "$flags" \
+              > "/usr/local/bin/$name"
+            chmod +x "/usr/local/bin/$name"
+          done
+          ln -s gcc /usr/local/bin/cc
+          ln -s g++ /usr/local/bin/c++
       - if: matrix.step == 'ci'
         run: sh .ci/run
       - if: matrix.step != 'ci'
         run: ./runtests ${{ matrix.step }}
       - name: Save the logs
         if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: logs-${{ matrix.step }}
           path: |
