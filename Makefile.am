@@ -15,7 +15,7 @@ dist_check_SCRIPTS =
 dist_man_MANS =
 TESTS =
 EXTRA_DIST = autogen.sh quickstart runtests check-promise .clang-format .clang-tidy .editorconfig \
-    README.md CONTRIBUTING.md CHANGELOG.md SECURITY.md AUTHORS LICENSE
+    .python-version tests/requirements.txt README.md CONTRIBUTING.md CHANGELOG.md SECURITY.md AUTHORS LICENSE
 CLEANFILES =
 MOSTLYCLEANFILES = $(addsuffix *.dep,$(sort $(dir $(OBJECT_FILES))))
 

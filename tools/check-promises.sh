@@ -55,10 +55,11 @@ list ()
         ./zgrid "$command" --help | grep -oE '^ +--[a-z0-9-]+' \
             | awk -v command="$command" '{ print "TOOL", command, $1; print "FLAG zgrid", $1 }'
     done
-    /usr/bin/python3 -B "${0%/*}/list-api.py" "$srcdir"
+    "$python" -B "${0%/*}/list-api.py" "$srcdir"
 }
 
-if [ ! -x /usr/bin/python3 ]; then
+python=${TEST_PYTHON:-/usr/bin/python3}
+if [ ! -x "$python" ]; then
     echo "Python 3 is not installed"
     exit 77
 fi

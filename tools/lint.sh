@@ -6,6 +6,8 @@
 ZGRID_BUILD=$(cd "${ZGRID_BUILD:-.}" && pwd) || exit 1
 cd "${srcdir:-.}" || exit 1
 export ZGRID_BUILD ZGRID_SOURCE="$PWD" srcdir="$PWD"
+#  Once ./runtests has installed the linters, use the same releases as it does.
+[ ! -f build/venv/installed ] || export TEST_PYTHON="${TEST_PYTHON:-$PWD/build/venv/bin/python3}"
 
 if [ -z "$BASE" ]; then
     for BASE in '@{upstream}' main HEAD; do
@@ -31,6 +33,9 @@ trap 'rm -rf "$logs"' EXIT
 start ()
 {
     log=$logs/${1##*/}
+    case $1 in
+    *.py) set -- "${TEST_PYTHON:-/usr/bin/python3}" -B "$@" ;;
+    esac
     { "$@" > "$log" 2>&1 && rm "$log"; } &
 }
 

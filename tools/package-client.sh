@@ -17,11 +17,12 @@ version=$(srcdir=$top sh "$top/tools/check-versions.sh")
 #  The wheel is built from the source distribution, which shows that the latter is complete.
 package_python ()
 {
-    pip="/usr/bin/python3 -m pip --disable-pip-version-check --no-cache-dir"
+    python=${TEST_PYTHON:-/usr/bin/python3}
+    pip="$python -m pip --disable-pip-version-check --no-cache-dir"
     wheels=${CLIENT_PACKAGES:?set it to the directory that clients/packages.sh has filled}/wheels
     $pip install --no-index --find-links "$wheels" --no-compile --target "$work/tools" setuptools
     #  -S hides the system's packages, as pip does when it builds.
-    PYTHONPATH=$work/tools /usr/bin/python3 -S -c \
+    PYTHONPATH=$work/tools "$python" -S -c \
         'import sys; from setuptools import build_meta; build_meta.build_sdist(sys.argv[1])' "$output"
     $pip wheel --no-index --find-links "$wheels" --no-deps --wheel-dir "$output" \
         "$output/zgrid-$version.tar.gz"

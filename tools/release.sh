@@ -21,6 +21,8 @@ ACTIONLINT=github.com/rhysd/actionlint/cmd/actionlint@v1.7.7
 . tools/steps.sh
 
 export CLIENT_PACKAGES="${CLIENT_PACKAGES:-$TOP/build/client-packages}" CONFIG_SHELL=/bin/sh
+#  Debian's Python is too old to install the client, so the default is the environment that ./runtests creates.
+export TEST_PYTHON="${TEST_PYTHON:-$TOP/build/venv/bin/python3}"
 #  The caller's settings must not reach the builds, or point the examples at other code or servers.
 #  shellcheck disable=SC2046
 unset MAKEFLAGS MAKELEVEL srcdir PYTHONPATH NODE_PATH CLASSPATH $(env | grep -oE '^ZG(RID)?_[A-Z0-9_]+')
@@ -53,8 +55,10 @@ check_tools ()
         command -v $tool > /dev/null || missing="$missing $tool"
     done
     for module in pip zmq msgpack; do
-        /usr/bin/python3 -c "import $module" 2> /dev/null || missing="$missing python3-$module"
+        "$TEST_PYTHON" -c "import $module" 2> /dev/null || missing="$missing $module (for $TEST_PYTHON)"
     done
+    "$TEST_PYTHON" -c 'import sys; sys.exit(sys.version_info < (3, 15))' \
+        || missing="$missing Python (3.15 or later)"
     go version | grep -qE 'go1\.(2[3-9]|[3-9][0-9])' || missing="$missing go (1.23 or later)"
     [ -z "$missing" ] || echo "not installed:$missing"
     dpkg-checkbuilddeps -P nocheck && [ -z "$missing" ]
@@ -101,7 +105,7 @@ in_root ()
 install_clients ()
 {
     mkdir -p "$clients/go" \
-        && limited /usr/bin/python3 -m pip --disable-pip-version-check install --no-index \
+        && limited "$TEST_PYTHON" -m pip --disable-pip-version-check install --no-index \
             --find-links "$CLIENT_PACKAGES/wheels" --target "$clients/python" "$packages"/python/*.whl \
         && limited npm install --offline --no-audit --no-fund --no-update-notifier --cache "$work/npm" \
             --prefix "$clients" "$packages"/node/*.tgz \
@@ -157,7 +161,7 @@ stage "build the Debian packages" "To repeat only this step, run 'make deb'." bu
 stage "unpack the Debian packages and run the C examples" "Check the file lists in debian/." test_debian
 stage "install the clients" "Check the package metadata in clients/." install_clients
 stage "run the client examples" "Check that the client's package includes all of its files." \
-    in_root tests/system/check_client_readmes.py "$clients"
+    in_root "$TEST_PYTHON" -B tests/system/check_client_readmes.py "$clients"
 stage "write the checksums" "Check the free space and permissions of $TOP/build." write_checksums
 
 echo "zgrid $version is in $OUTPUT. Nothing was published."

@@ -2,16 +2,20 @@
 #  run-test.sh TEST: automake's LOG_COMPILER under ./runtests. Runs a test for at most TEST_SECONDS, and
 #  records its result and duration at the end of its log and as a line of the file TEST_RESULTS:
 #      RESULT  SECONDS  CPU-SECONDS  BUILD:TEST
-#  TEST_EMULATOR is the command that runs the programs of a cross build.
+#  TEST_EMULATOR is the command that runs the programs of a cross build, and TEST_PYTHON runs the Python tests.
 #  A failure is also reported on file descriptor 8, which ./runtests connects to its own output.
 #  SPDX-License-Identifier: MPL-2.0
 start=$(date +%s%3N)
-#  shellcheck disable=SC2086 # A command with arguments, or empty
-timeout --foreground -k 30 "${TEST_SECONDS:?}" $TEST_EMULATOR "$@" 8>&-
-status=$?
-[ $status -ne 124 ] || echo "the test was stopped after $TEST_SECONDS s"
 name=${1#"$ZGRID_SOURCE"/}
 name=$(echo "$name" | sed 's|^\(\.\.*/\)*||')
+#  shellcheck disable=SC2086 # TEST_EMULATOR is a command with arguments, or empty
+case $1 in
+*.py) set -- "${TEST_PYTHON:?}" -B "$@" ;;
+*) set -- $TEST_EMULATOR "$@" ;;
+esac
+timeout --foreground -k 30 "${TEST_SECONDS:?}" "$@" 8>&-
+status=$?
+[ $status -ne 124 ] || echo "the test was stopped after $TEST_SECONDS s"
 
 #  Other builds skip some tests by design, but every test must run in the plain build and in the default step.
 #  SKIP_EXCUSES is a pattern for the acceptable reasons, and allows every skip if it is empty.

@@ -8,6 +8,6 @@ no | "") ;;
     exit 77
     ;;
 esac
-python=/usr/bin/python3
+python=${TEST_PYTHON:-/usr/bin/python3}
 $python -c 'import zmq, msgpack' || exit 77
 PYTHONDONTWRITEBYTECODE=1 exec timeout 1200 $python "${ZGRID_SOURCE:-.}/tests/interop/conformance_fails.py"

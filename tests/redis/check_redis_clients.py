@@ -8,11 +8,12 @@ SPDX-License-Identifier: MPL-2.0
 import importlib.util
 import json
 import os
+import sys
 
 import servers
 from servers import HERE, Grid, Load, check, run, say, wait
 
-SCRIPT = ["/usr/bin/python3", "-B", os.path.join(HERE, "redis_py_script.py")]
+SCRIPT = [sys.executable, "-B", os.path.join(HERE, "redis_py_script.py")]
 
 
 def cli(address, *words):

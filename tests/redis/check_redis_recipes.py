@@ -11,6 +11,7 @@ import contextlib
 import os
 import re
 import subprocess
+import sys
 import threading
 
 import servers
@@ -61,7 +62,7 @@ def of_languages():
         return (list(command), environment) if os.path.exists(os.path.join(FOLDER, name)) else None
 
     found = {
-        "Python": there("python", "/usr/bin/python3", "-B", os.path.join(HERE, "recipes", "recipes.py"),
+        "Python": there("python", sys.executable, "-B", os.path.join(HERE, "recipes", "recipes.py"),
                         PYTHONPATH=os.path.join(FOLDER, "python")),
         "Node.js": there("node", "node", os.path.join(HERE, "recipes", "node", "recipes.js"),
                          NODE_PATH=os.path.join(FOLDER, "node", "node_modules")),

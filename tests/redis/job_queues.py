@@ -15,6 +15,7 @@ import dataclasses
 import os
 import signal
 import subprocess
+import sys
 
 import servers  # This puts tests/system on the path
 from secured import HOSTS, SecuredSite, tool
@@ -22,7 +23,7 @@ from secured import HOSTS, SecuredSite, tool
 APPS = os.path.join(servers.HERE, "queues")
 PACKAGES = os.path.join(os.path.abspath(os.environ.get("REDIS_RECIPES") or os.path.join(servers.BUILD, "redis-recipes")),
                         "queues")
-PYTHON = ("/usr/bin/python3", "-B", "-m")
+PYTHON = (sys.executable, "-B", "-m")
 
 
 @dataclasses.dataclass

@@ -5,7 +5,7 @@
 #  freed memory, and shadow all.
 #  SPDX-License-Identifier: MPL-2.0
 . "${ZGRID_SOURCE:-.}/tests/system/zgridd.sh"
-python=/usr/bin/python3
+python=${TEST_PYTHON:-/usr/bin/python3}
 $python -c 'import zmq, msgpack' || exit 77
 options="--timeout 20 --rss 128 --latency 1000"
 [ "${ZG_SANITIZER:-no}" = no ] || options="--timeout 60 --rss 2048 --latency 5000 --scale 0.2"

@@ -35,7 +35,7 @@ has ()
 #  is_json: somebody else's parser takes it
 is_json ()
 {
-    /usr/bin/python3 -c 'import json, sys; json.load (sys.stdin)' < "$work/out" \
+    "${TEST_PYTHON:-/usr/bin/python3}" -c 'import json, sys; json.load (sys.stdin)' < "$work/out" \
         || fail "no JSON: $(cat "$work/out")"
 }
 

@@ -30,7 +30,7 @@ COMMANDS = {
     "C": [os.path.join(BUILD, "examples/bare_zsock")],
     "C++": [os.path.join(BUILT, "cpp_client")],
     "Perl": ["perl", os.path.join(SOURCE, "examples/perl/client.pl")],
-    "Python": ["/usr/bin/python3", os.path.join(SOURCE, "examples/python/client.py")],
+    "Python": [sys.executable, os.path.join(SOURCE, "examples/python/client.py")],
     "Ruby": ["/usr/bin/ruby", os.path.join(SOURCE, "examples/ruby/client.rb")],
     "Rust": [os.path.join(BUILT, "rust/target/debug/client")],
 }

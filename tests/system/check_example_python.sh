@@ -3,7 +3,7 @@
 #  standalone node. check_example_clients.py tests failover, and check_guides.py runs the protocol tutorial.
 #  SPDX-License-Identifier: MPL-2.0
 . "${ZGRID_SOURCE:-.}/tests/system/zgridd.sh"
-python=/usr/bin/python3
+python=${TEST_PYTHON:-/usr/bin/python3}
 $python -c 'import zmq, msgpack' || exit 77
 start --set storage.actors=3
 run $python "$ZGRID_SOURCE/examples/python/client.py" "$endpoint"

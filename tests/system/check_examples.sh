@@ -46,7 +46,7 @@ hears ()
 $(for number in 0 1 2 3 4 5 6 7 8 9; do echo "news: message $number"; done)" "$(cat "$folder/heard")"
 }
 hears "$ZGRID_BUILD/examples/subscriber" "$endpoint" 10 "n*s"
-python=/usr/bin/python3
+python=${TEST_PYTHON:-/usr/bin/python3}
 $python -c 'import zmq, msgpack' \
     && hears $python "$ZGRID_SOURCE/examples/python/subscriber.py" "$endpoint" news 10
 

@@ -13,7 +13,7 @@ import tempfile
 
 import net
 from cluster import BUILD, SANITIZED, SOURCE, Failed, check, main, say
-from guides import CLUSTER_PAGES, LOCAL_PAGES, OBJECT_STORAGE_PAGE, Block, Shell, read_blocks
+from guides import CLUSTER_PAGES, LOCAL_PAGES, OBJECT_STORAGE_PAGE, Block, Shell, install_python, read_blocks
 
 BUILD, SOURCE = os.path.abspath(BUILD), os.path.abspath(SOURCE)
 NOT_GUIDES = ("doc/README.md", "doc/benchmarks.md", "doc/consistency.md", "doc/limitations.md",
@@ -33,7 +33,7 @@ def make_environment(directory):
     os.makedirs(os.path.join(directory, "build"))
     os.symlink(BUILD, os.path.join(directory, "build", "quickstart"))
     os.symlink(os.path.join(SOURCE, "clients"), os.path.join(directory, "clients"))
-    os.symlink("/usr/bin/python3", os.path.join(programs, "python3"))
+    install_python(programs)
     #  Debian's redis-tools contains the server under another name.
     os.symlink(shutil.which("redis-server") or shutil.which("redis-check-rdb"), os.path.join(programs, "redis-server"))
     sanitizer = "-fsanitize=" + os.environ["ZG_SANITIZER"] if SANITIZED else ""

@@ -13,7 +13,7 @@ import sys
 from typing import Any
 
 from cluster import check, wait
-from guides import read_blocks
+from guides import install_python, read_blocks
 from machines import Machine, machines_main, play_block
 
 REDIS = shutil.which("redis-server") or shutil.which("redis-check-rdb")  # Debian's redis-tools has only the second name.
@@ -50,7 +50,7 @@ def play(machines: list[Machine], _: Any) -> None:
     for machine in machines[:3]:
         machine.install_package()
     start_redis(machines[3])
-    os.symlink("/usr/bin/python3", os.path.join(machines[0].folder, "bin", "python3"))
+    install_python(os.path.join(machines[0].folder, "bin"))
     blocks = [block for block in read_blocks("doc/sentinel.md") if "on" in block.marks]
     for block in blocks:
         play_block(machines, block)

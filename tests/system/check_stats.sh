@@ -107,7 +107,7 @@ is "top twice" "2" "$(tool top --count 2 --interval 50 | grep -c NODE)"
 is "top is plain where there is no terminal" "0" "$(grep -c "$(printf '\033')" "$folder/top")"
 
 #  ---- JSON
-python=$(command -v python3)
+python=$(command -v "${TEST_PYTHON:-python3}")
 if [ -n "$python" ]; then
     for words in "stats" "stats --all" "stats process" "stats process --all" "stats operations" \
         "stats commands" \

@@ -4,7 +4,7 @@
 #  SPDX-License-Identifier: MPL-2.0
 # shellcheck source=tests/system/zgridd.sh
 . "${ZGRID_SOURCE:-.}/tests/system/zgridd.sh"
-python=/usr/bin/python3
+python=${TEST_PYTHON:-/usr/bin/python3}
 if ! $python -c 'import zmq, msgpack' 2>/dev/null; then
     echo "python3-zmq or python3-msgpack is not installed"
     exit 77

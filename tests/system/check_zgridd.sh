@@ -73,7 +73,8 @@ END
 mkfifo "$folder/log.pipe" "$folder/client.pipe" "$folder/client.end"
 exec 4<> "$folder/log.pipe"
 start --set limits.drain=60s --set limits.window_bytes=256MiB --set "log.file=$folder/log.pipe"
-/usr/bin/python3 "$folder/client.py" "$endpoint" < "$folder/client.end" > "$folder/client.pipe" &
+"${TEST_PYTHON:-/usr/bin/python3}" "$folder/client.py" "$endpoint" \
+    < "$folder/client.end" > "$folder/client.pipe" &
 client=$!
 exec 5> "$folder/client.end"
 read -r line < "$folder/client.pipe"

@@ -26,6 +26,7 @@ import select
 import shlex
 import signal
 import subprocess
+import sys
 import tempfile
 
 from cluster import PATIENCE, SOURCE, Failed, check, wait
@@ -86,6 +87,14 @@ def matches(expected, actual, varies):
         lines = [" ".join(line.split()) for line in text.strip().splitlines()]
         return "\n".join(sorted(re.sub(r"\b[0-9a-f]{16}\b|\d+", "0", line) for line in lines) if varies else lines)
     return re.fullmatch(".*".join(map(re.escape, normalize(expected).split("..."))), normalize(actual), re.S)
+
+
+def install_python(directory: str) -> None:
+    """Makes `python3` in the directory run this Python. A symbolic link would lose the virtual environment."""
+    path = os.path.join(directory, "python3")
+    with open(path, "w", encoding="utf-8") as file:
+        file.write(f'#!/bin/sh\nexec {shlex.quote(sys.executable)} "$@"\n')
+    os.chmod(path, 0o755)
 
 
 class Shell:
