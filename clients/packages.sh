@@ -20,7 +20,8 @@ if [ "$2" = django ]; then
     sources="$sources $django"
 fi
 suite="@keyv/test-suite@2.1.2"
-#  The suite is written for Keyv 5 and bignumber.js 9. Debian's TypeScript cannot read the types of Node.js 26.
+#  The suite is written for Keyv 5 and bignumber.js 9.
+#  Debian's TypeScript cannot read the types of Node.js 26.
 node="keyv@6.3.0 keyv5@npm:keyv@5.6.0 bignumber.js@9 json-bigint@1 timekeeper@2
     eslint@10 typescript@7 @types/node@26"
 if ! node --version 2> /dev/null | grep -qE '^v(2[6-9]|[3-9][0-9])'; then

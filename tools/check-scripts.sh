@@ -49,12 +49,12 @@ if [ -n "$typed" ] && installed mypy $python -c 'import mypy'; then
     cache=$(mktemp -d) || exit 1
     trap 'rm -rf "$cache"' EXIT
     #  Each directory is checked separately, because scripts in different ones may have the same name. mypy
-    #  gives all scripts without a suffix the same name, unless it treats them as modules. Debian's mypy reports
-    #  libraries without stubs in spite of --ignore-missing-imports, so that error is also disabled.
+    #  gives all scripts without a suffix the same name, unless it treats them as modules. Debian's mypy
+    #  reports libraries without stubs in spite of --ignore-missing-imports, so that error is disabled.
     for directory in $(echo "$typed" | sed 's|/[^/]*$||' | sort -u); do
         echo "$typed" | grep -x "$directory/[^/]*" | MYPYPATH=clients/python xargs $python -m mypy --strict \
-            --scripts-are-modules --follow-imports=silent --ignore-missing-imports --disable-error-code=import \
-            --cache-dir="$cache" || failed=1
+            --scripts-are-modules --follow-imports=silent --ignore-missing-imports \
+            --disable-error-code=import --cache-dir="$cache" || failed=1
     done
 fi
 [ -z "$missing" ] || echo "not installed:$missing"

@@ -21,7 +21,7 @@ ACTIONLINT=github.com/rhysd/actionlint/cmd/actionlint@v1.7.7
 . tools/steps.sh
 
 export CLIENT_PACKAGES="${CLIENT_PACKAGES:-$TOP/build/client-packages}" CONFIG_SHELL=/bin/sh
-#  Debian's Python is too old to install the client, so the default is the environment that ./runtests creates.
+#  Debian's Python is too old to install the client, so the default is the one that ./runtests sets up.
 export TEST_PYTHON="${TEST_PYTHON:-$TOP/build/venv/bin/python3}"
 #  The caller's settings must not reach the builds, or point the examples at other code or servers.
 #  shellcheck disable=SC2046

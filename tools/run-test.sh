@@ -2,7 +2,7 @@
 #  run-test.sh TEST: automake's LOG_COMPILER under ./runtests. Runs a test for at most TEST_SECONDS, and
 #  records its result and duration at the end of its log and as a line of the file TEST_RESULTS:
 #      RESULT  SECONDS  CPU-SECONDS  BUILD:TEST
-#  TEST_EMULATOR is the command that runs the programs of a cross build, and TEST_PYTHON runs the Python tests.
+#  TEST_EMULATOR runs the programs of a cross build, and TEST_PYTHON runs the Python tests.
 #  A failure is also reported on file descriptor 8, which ./runtests connects to its own output.
 #  SPDX-License-Identifier: MPL-2.0
 start=$(date +%s%3N)

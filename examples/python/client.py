@@ -27,7 +27,7 @@ class Client:
 
     def connect(self) -> None:
         """Moves to the next member. A new socket has no queued requests or late replies, and retries a rejected key."""
-        self.socket: zmq.Socket[bytes] = zmq.Context.instance().socket(zmq.DEALER)
+        self.socket: Any = zmq.Context.instance().socket(zmq.DEALER)
         self.socket.immediate = 1  # Never queue a request for a member that is not connected.
         self.socket.linger = 0
         for option, key in map(str.split, self.curve.splitlines()):

@@ -105,7 +105,7 @@ def is_killed(client):
 
 
 def start(client, *command):
-    connection = client.connection_pool.get_connection(command[0])
+    connection = client.connection_pool.make_connection()
     connection.send_command(*command)
     return connection
 
@@ -115,7 +115,9 @@ def expect_error(connection, text):
         reply = connection.read_response()
     except redis.ResponseError as error:
         reply = error
-    check(text in str(reply), "got %r instead of an error with %r" % (reply, text))
+    #  Newer releases of redis-py move the code of some errors from the text to an attribute.
+    check(text in str(reply) or text == getattr(reply, "status_code", None),
+          "got %r instead of an error with %r" % (reply, text))
 
 
 def kill_endless_script(client):

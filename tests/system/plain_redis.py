@@ -15,4 +15,7 @@ DEFAULTS: dict[str, Any] = {"retry": Retry(NoBackoff(), 0), "socket_timeout": No
 
 
 def connect(host: str, port: int, **options: Any) -> redis.Redis:
-    return redis.Redis(host, port, **(DEFAULTS | options))
+    client = redis.Redis(host, port, **(DEFAULTS | options))
+    #  A subscription must stay open after the client has been garbage collected.
+    client.auto_close_connection_pool = False
+    return client

@@ -10,7 +10,8 @@ here=$(cd "$(dirname "$0")" && pwd)
 mkdir -p "${1:?a directory is missing}"
 cd "$1"
 
-install celery from_pypi celery==5.7.0 kombu==5.7.0 redis==8.2.1
+#  Kombu's Redis transport imports packaging, but does not declare that dependency.
+install celery from_pypi celery==5.7.0 kombu==5.7.0 redis==8.2.1 packaging==26.4
 #  FastStream does not accept redis-py 8 yet.
 install faststream from_pypi faststream==0.7.9 redis==7.4.1
 sh "$here/../node/install.sh" node "$here/node"
