@@ -47,7 +47,9 @@ class SentinelWorker(Worker):
             try:
                 return [command(*arguments, **options)]
             except (redis.ConnectionError, redis.TimeoutError, redis.ResponseError) as error:
-                if isinstance(error, redis.ResponseError) and not str(error).startswith(OUTAGE_ERRORS):
+                #  Newer releases of redis-py move the code of some errors from the text to an attribute.
+                is_outage = str(error).startswith(OUTAGE_ERRORS) or getattr(error, "status_code", None) in OUTAGE_ERRORS
+                if isinstance(error, redis.ResponseError) and not is_outage:
                     raise
                 self.interruptions += 1
                 return None

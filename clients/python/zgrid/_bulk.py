@@ -4,12 +4,12 @@ SPDX-License-Identifier: MPL-2.0
 """
 from operator import length_hint
 from time import monotonic
-from typing import Any, Awaitable, Callable, Dict, Iterable, Iterator, List, Optional, Tuple, TypeVar
+from typing import Any, Awaitable, Callable, Dict, Iterable, Iterator, List, Mapping, Optional, Tuple, TypeVar
 
 from . import _plans as P
 from . import errors as E
 from ._durations import Duration
-from ._plans import Key, Plan, Plans, ValuesByKey
+from ._plans import Key, Plan, Plans
 from ._runtime import Runtime
 from .codecs import CODECS, encode
 
@@ -62,7 +62,7 @@ class Bulk:
         await self._execute(keys, lambda key: len(P.bytes_of(key)), lambda part: self.plans.get_many(part, fence), found.update)
         return found
 
-    async def set_many(self, values: ValuesByKey, ttl: Optional[Duration], fence: Optional[int]) -> None:
+    async def set_many(self, values: Mapping[Any, Any], ttl: Optional[Duration], fence: Optional[int]) -> None:
         encoded = ((P.bytes_of(key), encode(self.plans.codec, value)) for key, value in zip(list(values), list(values.values())))
         await self._store(encoded, ttl, fence)
 
