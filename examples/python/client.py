@@ -28,8 +28,8 @@ class Client:
     def connect(self) -> None:
         """Moves to the next member. A new socket has no queued requests or late replies, and retries a rejected key."""
         self.socket: Any = zmq.Context.instance().socket(zmq.DEALER)
-        self.socket.immediate = 1  # Never queue a request for a member that is not connected.
-        self.socket.linger = 0
+        self.socket.set(zmq.IMMEDIATE, 1)  # Never queue a request for a member that is not connected.
+        self.socket.set(zmq.LINGER, 0)
         for option, key in map(str.split, self.curve.splitlines()):
             self.socket.set(getattr(zmq, option.removeprefix("ZMQ_")), key.encode())
         self.endpoints.append(self.endpoints.pop(0))
