@@ -78,6 +78,7 @@ TESTS += tools/check-libraries.sh
 endif
 EXTRA_DIST += tools/named-tests.mk tools/lint-exempt.txt tools/circles.txt tools/layers.txt tools/size-debt.txt tools/promises.txt \
     tools/test-groups.mk tools/long-tests.txt tools/run-test.sh tools/list-api.py tools/unit-pairs.txt tools/steps.sh tools/check-install.sh \
+    tools/toolchains.sh \
     tools/test-defaults.mk tools/lint.sh tools/arm64-root.sh $(FOLDER_READMES) $(DOCUMENTS)
 EXTRA_DIST += $(wildcard $(srcdir)/tools/promise/*.py $(srcdir)/tools/promise/porcupine/*.go) \
     tools/promise/porcupine/go.mod tools/promise/porcupine/go.sum

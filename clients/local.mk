@@ -46,7 +46,7 @@ NODE_CLIENT = README.md eslint.config.js index.cjs index.d.cts index.d.ts index.
     lib/probe.js lib/reads.js lib/request.js lib/transaction-collections.js test/harness.js test/identity.js test/jobs.js \
     test/service.js test/transactions.js lib/batches.js lib/losers.js \
     lib/background.js lib/builtins.js lib/contents.js lib/kept.js lib/table.js test/presence.js test/uploads.js \
-    lib/fallback.js loader.js test/registrant.js lib/bulk.js lib/callbacks.js lib/channel.js lib/retry.js test/background.js \
+    test/registrant.js lib/bulk.js lib/callbacks.js lib/channel.js lib/retry.js test/background.js \
     lib/keeper.js lib/owned.js lib/owner.js lib/pending.js lib/staged.js lib/views.js test/scripted.js test/tables.js
 EXTRA_DIST += $(NODE_CLIENT:%=clients/node/%)
 JAVA_CLIENT = AsyncMap Call Callbacks Change Claim ClusterName Codec CommitBatch Losers ConnectOptions Connection \

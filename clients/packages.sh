@@ -5,6 +5,8 @@
 #  fetched if it is there.
 #  SPDX-License-Identifier: MPL-2.0
 set -e
+#  shellcheck source=tools/toolchains.sh
+. "$(dirname "$0")/../tools/toolchains.sh"
 folder=${1:?a folder is missing}
 python=${TEST_PYTHON:-/usr/bin/python3}
 #  Django 6 needs a newer Python than that of Debian 12.
@@ -24,10 +26,7 @@ suite="@keyv/test-suite@2.1.2"
 #  Debian's TypeScript cannot read the types of Node.js 26.
 node="keyv@6.3.0 keyv5@npm:keyv@5.6.0 bignumber.js@9 json-bigint@1 timekeeper@2
     eslint@10 typescript@7 @types/node@26"
-if ! node --version 2> /dev/null | grep -qE '^v(2[6-9]|[3-9][0-9])'; then
-    echo "Node.js 26 or later is not installed, so its packages are left out"
-    node=
-fi
+has_node || node=
 contents="$("$python" --version) $sources $wheels $frameworks $suite $node"
 if [ "$(cat "$folder/installed" 2>/dev/null)" = "$contents" ]; then
     exit 0

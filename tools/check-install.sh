@@ -48,11 +48,11 @@ if [ -f "$LIBDIR/libzgrid.so" ]; then
         || exit 1
     LD_LIBRARY_PATH=$LIBDIR $folder/worker || exit 1
 fi
-#  The same with CMake, where it is installed
+#  The same with CMake, where it is installed. Debian 12 has 3.25, and newer releases use the policies of 4.4.
 with_cmake ()
 {
     {
-        echo "cmake_minimum_required (VERSION 3.13)"
+        echo "cmake_minimum_required (VERSION 3.25...4.4)"
         echo "project (names C)"
         echo "find_package (zgrid 0.2 REQUIRED)"
         echo "add_executable (names $(realpath $sources | tr '\n' ' '))"

@@ -17,8 +17,9 @@ cd "$(dirname "$0")/.." || exit 1
 TOP=$(pwd -P)
 LOGS=$TOP/build/logs/release
 OUTPUT=$TOP/build/release
-ACTIONLINT=github.com/rhysd/actionlint/cmd/actionlint@v1.7.7
+ACTIONLINT=github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 . tools/steps.sh
+. tools/toolchains.sh
 
 export CLIENT_PACKAGES="${CLIENT_PACKAGES:-$TOP/build/client-packages}" CONFIG_SHELL=/bin/sh
 #  Debian's Python is too old to install the client, so the default is the one that ./runtests sets up.
@@ -51,7 +52,7 @@ limited ()
 check_tools ()
 {
     missing=
-    for tool in dpkg-buildpackage cmake npm javac mvn; do
+    for tool in dpkg-buildpackage cmake npm; do
         command -v $tool > /dev/null || missing="$missing $tool"
     done
     for module in pip zmq msgpack; do
@@ -59,7 +60,10 @@ check_tools ()
     done
     "$TEST_PYTHON" -c 'import sys; sys.exit(sys.version_info < (3, 15))' \
         || missing="$missing Python (3.15 or later)"
-    go version | grep -qE 'go1\.(2[3-9]|[3-9][0-9])' || missing="$missing go (1.23 or later)"
+    has_go || missing="$missing go"
+    has_java || missing="$missing java"
+    has_node || missing="$missing node"
+    has_release "Maven 3.10" 'Apache Maven 3\.' 10 mvn --batch-mode --version || missing="$missing mvn"
     [ -z "$missing" ] || echo "not installed:$missing"
     dpkg-checkbuilddeps -P nocheck && [ -z "$missing" ]
 }

@@ -44,7 +44,7 @@ def _command (bench: Bench, language: str, endpoint: str, port: int) -> list [st
         return ['node', os.path.join (PROGRAMS, 'clients.mjs'), endpoint, str (port), peers ('node')]
     classes = bench.directory ()
     path = f'{classes}:{peers ("java", "*")}'
-    processes.output (['javac', '-encoding', 'UTF-8', '--release', '17', '-proc:none', '-cp', path, '-d', classes,
+    processes.output (['javac', '-encoding', 'UTF-8', '--release', '25', '-proc:none', '-cp', path, '-d', classes,
                        os.path.join (PROGRAMS, 'Clients.java'),
                        *glob.glob (os.path.join (CLIENTS, 'java', 'src', 'main', 'java', 'zgrid', '*.java'))])
     return ['java', '-cp', path, 'Clients', endpoint, str (port)]

@@ -42,7 +42,7 @@ def _command (build: str, client: str) -> list [str]:
         return ['node', '--expose-gc', os.path.join (PROGRAMS, 'followers.mjs')]
     if client == JAVA:
         classes = os.path.join (build, 'bench-followers-classes')
-        processes.output (['javac', '--release', '17', '-proc:none', '-d', classes, os.path.join (PROGRAMS, 'Followers.java'),
+        processes.output (['javac', '--release', '25', '-proc:none', '-d', classes, os.path.join (PROGRAMS, 'Followers.java'),
                            *glob.glob (os.path.join (SOURCE, 'clients', 'java', 'src', 'main', 'java', 'zgrid', '*.java'))])
         return ['java', '-cp', classes, 'Followers']
     return [os.path.join (build, 'bench-followers')]

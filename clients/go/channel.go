@@ -114,8 +114,7 @@ func (s *sockets) connectionFailure() *Error {
 
 // isObstacle reports whether a connection attempt has failed for another reason than a server that is down or stopping.
 func isObstacle(err error) bool {
-	var code syscall.Errno
-	if errors.As(err, &code) {
+	if code, ok := errors.AsType[syscall.Errno](err); ok {
 		return slices.Contains([]syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.ENOBUFS}, code)
 	}
 	return errors.Is(err, errHandshake) && !errors.Is(err, io.EOF)

@@ -1,3 +1,3 @@
 module zgrid
 
-go 1.23
+go 1.27

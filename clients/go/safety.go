@@ -167,7 +167,7 @@ func readFile(option, name string, limit int64) (data []byte, err error) {
 		defer file.Close()
 		data, err = io.ReadAll(io.LimitReader(file, limit+1))
 	}
-	if withName := (*fs.PathError)(nil); errors.As(err, &withName) && secretLike.MatchString(name) {
+	if withName, ok := errors.AsType[*fs.PathError](err); ok && secretLike.MatchString(name) {
 		err = withName.Err
 	}
 	if err != nil {

@@ -312,9 +312,7 @@ func (s *sockets) connect(link *link) {
 	t := &transport{link: link, cancel: cancel, unsent: link.out, reading: reading{back: make(chan struct{}, 1)}}
 	link.out = nil
 	link.transport = t
-	s.running.Add(1)
-	go func() {
-		defer s.running.Done()
+	s.running.Go(func() {
 		defer cancel()
 		err := s.serve(ctx, t)
 		s.mutex.Lock()
@@ -335,7 +333,7 @@ func (s *sockets) connect(link *link) {
 			s.machine.closed(link, err, s.now())
 			s.act()
 		}
-	}()
+	})
 }
 
 // serve connects, and reads until the connection ends. It returns the reason.
@@ -417,9 +415,7 @@ func (s *sockets) sendUnsent(t *transport) {
 		return
 	}
 	t.writing = true
-	s.running.Add(1)
-	go func() {
-		defer s.running.Done()
+	s.running.Go(func() {
 		s.mutex.Lock()
 		defer s.mutex.Unlock()
 		for len(t.unsent) > 0 {
@@ -437,5 +433,5 @@ func (s *sockets) sendUnsent(t *transport) {
 		if s.closing {
 			tell(s.progress)
 		}
-	}()
+	})
 }

@@ -1,7 +1,5 @@
 //  zgrid: a distributed in-memory map. README.md shows how to use it, index.d.cts describes every call.
 //  SPDX-License-Identifier: MPL-2.0
-import './loader.js';
-
 export { GridHash, GridList, GridSet, GridSortedSet } from './lib/collections.js';
 export { Election, Observer } from './lib/elections.js';
 export { Fence } from './lib/fence.js';

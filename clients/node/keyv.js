@@ -1,6 +1,5 @@
 //  keyv: the store for Keyv, for ES modules.
 //  SPDX-License-Identifier: MPL-2.0
-import './loader.js';
 import { KeyvZgrid } from './lib/keyv.js';
 
 export { KeyvZgrid };

@@ -1,7 +1,7 @@
 //  client: a safe client on a plain ZeroMQ socket, as explained in doc/reference/protocol-tutorial.md.
 //  Usage: client ENDPOINT[,ENDPOINT...], with a request on each line of its input: OPERATION MAP KEY [VALUE]
 //  For authentication, set ZGRID_CURVE=$(zgrid keys show --z85). Debian packages: cppzmq-dev libmsgpack-cxx-dev
-//  Build: c++ -std=c++17 -DMSGPACK_NO_BOOST client.cpp -lzmq -o client
+//  Build: c++ -std=c++23 -DMSGPACK_NO_BOOST client.cpp -lzmq -o client
 //  SPDX-License-Identifier: MPL-2.0
 #include <iostream>
 #include <msgpack.hpp>

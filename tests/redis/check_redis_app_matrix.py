@@ -16,17 +16,15 @@ from job_queues import Library
 from library_matrix import FAILURES, LIBRARIES, Matrix, Outcome
 from matrix_sites import open_deployment
 
-NEED_NEWER_COMPILERS = ("go-redis", "rueidis", "redis-rs")  # Debian 12 cannot build them
-
 
 def chosen_libraries() -> list[Library]:
     chosen = [library for library in LIBRARIES if library.name.startswith(tuple(sys.argv[1:]) or "")]
     for library in chosen:
-        if not library.installed and not library.name.startswith(NEED_NEWER_COMPILERS):
+        if not library.has_toolchain:
+            print(f"{library.name} is left out")
+        elif not library.installed:
             print(f"{library.name} is missing; run `make redis-applications`")
             sys.exit(77)
-        if not library.installed:
-            print(f"{library.name} is left out, because it needs a newer compiler (see matrix/install.sh)")
     return [library for library in chosen if library.installed]
 
 

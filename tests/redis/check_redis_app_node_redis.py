@@ -1,5 +1,5 @@
 #!/usr/bin/python3 -B
-"""check_redis_app_node_redis: node-redis 5's transactions, replica reads and subscriptions survive ten kills of the master.
+"""check_redis_app_node_redis: node-redis's transactions, replica reads and subscriptions survive ten kills of the master.
 
 SPDX-License-Identifier: MPL-2.0
 """

@@ -12,6 +12,7 @@ import servers
 from servers import BUILD, check, run
 from check_cluster_keys import tool
 from secured import HOSTS, SecuredSite
+from toolchains import GO
 
 FOLDER = os.path.abspath(os.environ.get("REDIS_RECIPES") or os.path.join(BUILD, "redis-recipes"))
 PROGRAM = os.path.join(FOLDER, "asynq_recipes")
@@ -45,7 +46,8 @@ def scenario():
     return "plain, unique, scheduled, retried and archived tasks"
 
 
+GO.require()
 if not os.path.exists(PROGRAM):
-    print("asynq is not installed; tests/redis/recipes/install.sh builds it, and needs Go")
+    print("asynq is not installed; tests/redis/recipes/install.sh builds it")
     sys.exit(77)
 servers.cluster.main("asynq", scenario)

@@ -9,6 +9,7 @@ import tempfile
 import servers
 from job_queues import LIBRARIES, JobSite, Program, redis_url
 from servers import check, log_in, wait
+from toolchains import NODE
 from wire import Error, Wire
 
 LIMIT = {"memory.limit": "8MiB"}
@@ -54,6 +55,7 @@ def use_up_reserve(client):
 
 
 def scenario():
+    NODE.require()
     if not LIBRARIES["bullmq"].installed:
         servers.absent("bullmq (tests/redis/queues/install.sh)")
     with servers.one_node(shared=True, **LIMIT) as grid, Wire(grid.up().address) as client:

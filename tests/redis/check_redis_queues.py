@@ -42,9 +42,11 @@ def exercise(libraries, worker_url, client_url):
 def scenario():
     names = os.environ.get("LIBRARIES", "").split()
     for name in names or ("celery", "bullmq"):
-        if not LIBRARIES[name].installed:
+        if LIBRARIES[name].has_toolchain and not LIBRARIES[name].installed:
             servers.absent("%s (tests/redis/queues/install.sh)" % name)
     libraries = [LIBRARIES[name] for name in names or LIBRARIES if LIBRARIES[name].installed]
+    if not libraries:
+        sys.exit(77)
     say("not run: %s" % (", ".join(name for name in LIBRARIES if LIBRARIES[name] not in libraries) or "none"))
     if sys.argv[1:] == ["redis"]:
         with servers.Redis() as redis:

@@ -16,6 +16,7 @@ import threading
 
 import servers
 from servers import BUILD, HERE, Grid, check, run, say, wait
+from toolchains import NODE
 from wire import Wire
 
 FOLDER = os.path.abspath(os.environ.get("REDIS_RECIPES") or os.path.join(BUILD, "redis-recipes"))
@@ -64,8 +65,8 @@ def of_languages():
     found = {
         "Python": there("python", sys.executable, "-B", os.path.join(HERE, "recipes", "recipes.py"),
                         PYTHONPATH=os.path.join(FOLDER, "python")),
-        "Node.js": there("node", "node", os.path.join(HERE, "recipes", "node", "recipes.js"),
-                         NODE_PATH=os.path.join(FOLDER, "node", "node_modules")),
+        "Node.js": NODE.installed and there("node", "node", os.path.join(HERE, "recipes", "node", "recipes.js"),
+                                            NODE_PATH=os.path.join(FOLDER, "node", "node_modules")),
         "Go": there("go_recipes", os.path.join(FOLDER, "go_recipes")),
         "Olric": there("olric_recipes", os.path.join(FOLDER, "olric_recipes")),
         "Java": there("java", "java", "-Xmx200m", "-XX:TieredStopAtLevel=1",

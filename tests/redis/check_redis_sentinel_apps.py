@@ -46,10 +46,12 @@ def scenario() -> str:
     for name in sys.argv[1:] or LIBRARIES:
         if LIBRARIES[name].installed:
             libraries.append(LIBRARIES[name])
-        elif name == "go-redis" and not sys.argv[1:]:
-            servers.say("go-redis is left out, because it needs Go 1.26 or later")
-        else:
+        elif LIBRARIES[name].has_toolchain:
             servers.absent(f"{name} (tests/redis/recipes/install.sh)")
+        elif sys.argv[1:]:
+            sys.exit(77)
+        else:
+            servers.say(f"{name} is left out")
     with SecureNet() as network, Monitored(network, int(os.environ.get("PARTITIONS", "1"))) as site, Workload(site) as workload:
         site.serve()
         workload.start(libraries)

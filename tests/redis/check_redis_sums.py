@@ -7,13 +7,13 @@ SPDX-License-Identifier: MPL-2.0
 import contextlib
 import json
 import os
-import shutil
 import ssl
 import tempfile
 
 import scripts
 import servers
 from servers import BUILD, HERE, Grid, check, run, say
+from toolchains import NODE
 from wire import Wire
 
 KEYS = {b"key:%d" % number for number in range(1000)}
@@ -61,9 +61,11 @@ def redis_py(address, **options):
 
 def node_js(address):
     """What its clients find with their default options; those that are installed."""
+    if not NODE.installed:
+        return
     for library in "ioredis", "redis":
         modules = os.path.join(os.environ.get("REDIS_CLIENTS") or os.path.join(BUILD, "redis-clients"), "node_modules")
-        if not shutil.which("node") or not os.path.isdir(os.path.join(modules, library)):
+        if not os.path.isdir(os.path.join(modules, library)):
             check(os.environ.get("REDIS_REQUIRED") != "yes", "%s is not installed (make redis-clients)" % library)
             continue
         text = run(["node", os.path.join(HERE, "node", "sums_script.js"), library, "%s:%d" % address],

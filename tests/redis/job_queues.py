@@ -19,6 +19,7 @@ import sys
 
 import servers  # This puts tests/system on the path
 from secured import HOSTS, SecuredSite, tool
+from toolchains import NODE, Toolchain
 
 APPS = os.path.join(servers.HERE, "queues")
 PACKAGES = os.path.join(os.path.abspath(os.environ.get("REDIS_RECIPES") or os.path.join(servers.BUILD, "redis-recipes")),
@@ -35,10 +36,15 @@ class Library:
     worker: tuple = ()
     concurrency: int = 1  # Jobs that a worker runs at a time
     recovery_seconds: int = 15  # How long it may take to hand out an abandoned job again
+    toolchain: Toolchain | None = None
+
+    @property
+    def has_toolchain(self):
+        return not self.toolchain or self.toolchain.installed
 
     @property
     def installed(self):
-        return os.path.isdir(self.packages)
+        return self.has_toolchain and os.path.isdir(self.packages)
 
 
 def python(name, directory, app, worker=(), environment=(), **others):
@@ -51,7 +57,8 @@ def bullmq(name, **environment):
     packages = os.path.join(PACKAGES, "node", "node_modules")
     program = ("node", "bullmq_app.js")
     #  A job's lock lasts 30 s, and it takes two checks, 30 s apart, to find that the job has stalled
-    return Library(name, packages, dict(environment, NODE_PATH=packages), program, (*program, "work"), recovery_seconds=100)
+    return Library(name, packages, dict(environment, NODE_PATH=packages), program, (*program, "work"), recovery_seconds=100,
+                   toolchain=NODE)
 
 
 def sidekiq():

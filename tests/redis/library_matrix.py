@@ -25,6 +25,7 @@ from job_queues import Library, Program
 from matrix_sites import OpenValkey, OpenZgrid
 from sentinel_applications import PACKAGES
 from servers import Failed, check, say, wait
+from toolchains import GO, JAVA, NODE, RUST
 
 SOURCES = os.path.join(servers.HERE, "matrix")
 FAILURES = ("kill", "stop", "cut")
@@ -32,12 +33,15 @@ PAUSE = 0.1  # Seconds between two steps
 STREAK = 5  # A library works if this many steps in a row succeed
 RECOVERY_SECONDS = 45
 OUTAGE_SECONDS = 5  # How long a server stays away at least
+TOOLCHAINS = {"ioredis": NODE, "node-redis": NODE, "go-redis": GO, "rueidis": GO, "jedis": JAVA, "lettuce": JAVA,
+              "redis-rs": RUST}
 
 
 def _libraries() -> list[Library]:
     with open(os.path.join(SOURCES, "releases.txt"), encoding="ascii") as file:
         names = ["-".join(line.split()) for line in file if not line.startswith("#")]
-    return [*(Library(name, f"{PACKAGES}/matrix/{name}", {}, (f"{PACKAGES}/matrix/{name}/run",)) for name in names),
+    return [*(Library(name, f"{PACKAGES}/matrix/{name}", {}, (f"{PACKAGES}/matrix/{name}/run",),
+                      toolchain=TOOLCHAINS.get(name.rpartition("-")[0])) for name in names),
             Library("stackexchange-replay", SOURCES, {"PYTHONPATH": servers.HERE},
                     (sys.executable, f"{SOURCES}/stackexchange_replay.py"))]
 

@@ -8,6 +8,7 @@ import subprocess
 
 import servers
 from servers import BUILD, HERE, Grid, Load, check, run, say, wait
+from toolchains import GO, NODE
 
 PASSWORD = "a password"
 
@@ -68,7 +69,7 @@ def killed(grid, name, load, meanwhile):
 def of_node(package, name):
     """Of Node.js. make redis-clients installs what it needs in the build folder, or REDIS_CLIENTS tells where that is."""
     modules = os.path.join(os.environ.get("REDIS_CLIENTS") or os.path.join(BUILD, "redis-clients"), "node_modules")
-    servers.need("node")
+    NODE.require()
     if not os.path.isdir(os.path.join(modules, package)):
         servers.absent("%s (make redis-clients)" % package)
     return Script(["node", os.path.join(HERE, "node", name)], {"NODE_PATH": os.path.abspath(modules)})
@@ -81,11 +82,8 @@ def of_go():
                               stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL, check=False)
     #  Nothing is written into the sources, no other Go is fetched
     environment = dict(os.environ, GOFLAGS="-mod=readonly", GOTOOLCHAIN="local", GO111MODULE="on", GOWORK="off")
-    try:
-        had = go("mod", "download")
-    except FileNotFoundError:
-        print("go is not installed")
-        raise SystemExit(77) from None
+    GO.require()
+    had = go("mod", "download")
     if had.returncode != 0:
         print("go-redis cannot be had: %s" % had.stdout.decode(errors="replace").strip())
         raise SystemExit(77)

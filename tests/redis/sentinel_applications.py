@@ -30,6 +30,7 @@ import net
 from job_queues import Library, Program
 from sentinel_sites import DATA_PORT, Deployment, SecureNet, Valkey, Zgrid
 from servers import check, say, wait
+from toolchains import JAVA, NODE
 
 SOURCES = os.path.join(servers.HERE, "applications")
 PACKAGES = os.path.abspath(os.environ.get("REDIS_APPLICATIONS") or os.path.join(servers.BUILD, "redis-applications"))
@@ -48,12 +49,12 @@ class Application(Library):
 def _java(name: str, main_class: str, **options: bool) -> Application:
     packages = f"{PACKAGES}/{name}"
     return Application(name, packages, {}, ("java", "-Xmx200m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
-                                            "-cp", f"{packages}:{packages}/*", main_class), **options)
+                                            "-cp", f"{packages}:{packages}/*", main_class), toolchain=JAVA, **options)
 
 
 def _node(name: str) -> Application:
     packages = f"{PACKAGES}/node/node_modules"
-    return Application(name, packages, {"NODE_PATH": packages}, ("node", f"{SOURCES}/node/node_app.js", name))
+    return Application(name, packages, {"NODE_PATH": packages}, ("node", f"{SOURCES}/node/node_app.js", name), toolchain=NODE)
 
 
 def _php(name: str) -> Application:
@@ -202,6 +203,8 @@ def run_through_kills(application: Application) -> str:
 
 
 def main(application: Application, scenario: Callable[[Application], str] = run_through_kills) -> None:
+    if not application.has_toolchain:
+        sys.exit(77)
     if not application.installed:
         print(f"{application.name} is missing; run `make redis-applications`")
         sys.exit(77)

@@ -17,6 +17,7 @@ import job_queues
 from job_queues import Library, Program
 from sentinel_sites import Deployment
 from servers import HERE, Failed, check, say, wait
+from toolchains import GO, JAVA, NODE
 
 APPS = os.path.join(HERE, "sentinel")
 PACKAGES = os.path.dirname(job_queues.PACKAGES)
@@ -31,10 +32,11 @@ def _libraries() -> list[Library]:
     jvm = ("java", "-Xmx100m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", f"{java}:{java}/*", "SentinelApp")
     return [
         Library("redis-py", celery.packages, {"PYTHONPATH": f"{celery.packages}:{APPS}"}, (*job_queues.PYTHON, "redis_py_app")),
-        *(Library(name, node, {"NODE_PATH": node}, ("node", f"{APPS}/node_app.js", name)) for name in ("ioredis", "node-redis")),
-        Library("go-redis", go, {}, (f"{go}/app",)),
+        *(Library(name, node, {"NODE_PATH": node}, ("node", f"{APPS}/node_app.js", name), toolchain=NODE)
+          for name in ("ioredis", "node-redis")),
+        Library("go-redis", go, {}, (f"{go}/app",), toolchain=GO),
         Library("redis-client", sidekiq.packages, sidekiq.environment, ("ruby", f"{APPS}/redis_client_app.rb")),
-        *(Library(name, java, {}, (*jvm, name)) for name in ("jedis", "lettuce")),
+        *(Library(name, java, {}, (*jvm, name), toolchain=JAVA) for name in ("jedis", "lettuce")),
         celery, sidekiq, bullmq]
 
 

@@ -9,17 +9,18 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "system"))
-from client_builds import CLIENTS, version  # noqa: E402
+from client_builds import CLIENTS  # noqa: E402
 from clients import Sealed  # noqa: E402
 from cluster import BUILD, check, main  # noqa: E402
 from releases import build, run  # noqa: E402
+from toolchains import NODE  # noqa: E402
 
 OLD = build("0.3")
 
 
 def scenario() -> None:
     programs = [[os.path.join(BUILD, "tests", "release", "new_options")]]
-    if version(r"v(\d+)", "node", "--version") >= 18:
+    if NODE.installed:
         programs.append(["node", os.path.join(CLIENTS, "node", "test", "old-server.js")])
     server = Sealed([os.path.join(OLD, "zgridd")], None)
     try:

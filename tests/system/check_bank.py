@@ -9,7 +9,6 @@ import contextlib
 import importlib.util
 import os
 import random
-import shutil
 import subprocess
 import sys
 import threading
@@ -18,6 +17,7 @@ from check_cluster_keys import tool
 from client_builds import build_go, build_java
 from cluster import BUILD, PATIENCE, SOURCE, Cluster, check, main, rounds, say, wait, zgp
 from secured import SecuredSite
+from toolchains import NODE
 
 sys.path.insert(0, os.path.join(os.path.abspath(SOURCE), "tests", "redis"))
 from wire import Closed, Error, Wire  # noqa: E402
@@ -33,7 +33,7 @@ def native_commands(folder):
     yield "c", [os.path.join(BUILD, "tests", "system", "bank")]
     if importlib.util.find_spec("msgpack"):
         yield "python", [sys.executable, "-B", os.path.join(CLIENTS, "python", "tests", "bank.py")]
-    if shutil.which("node"):
+    if NODE.installed:
         yield "node", ["node", os.path.join(CLIENTS, "node", "test", "bank.js")]
     if java := build_java():
         yield "java", [*java, "zgrid.Bank"]

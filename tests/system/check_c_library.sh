@@ -59,6 +59,7 @@ fi
 with_static zgrid-client
 with_static zgrid
 
+#  The package must keep working for projects that ask for an old CMake.
 cat > "$folder/CMakeLists.txt" << END
 cmake_minimum_required (VERSION 3.13)
 project (user C)

@@ -13,6 +13,7 @@ import sys
 import tempfile
 
 from cluster import BUILD, PATIENCE, SANITIZED, SOURCE, Cluster, check, main
+from toolchains import NODE
 
 PACKAGES = os.path.abspath(os.environ.get("CLIENT_PACKAGES") or os.path.join(BUILD, "client-packages"))
 if SANITIZED or not os.path.exists(os.path.join(PACKAGES, "installed")):
@@ -32,7 +33,7 @@ def commands():
         yield name, [sys.executable, "-B", os.path.join(tests, "check_%s.py" % name.lower())], [
             os.path.join(source[0], "tests"), os.path.join(source[0], "src"), source[0], os.path.join(PACKAGES, "python")]
     yield "frameworks", [sys.executable, "-B", os.path.join(tests, "check_frameworks.py")], [os.path.join(PACKAGES, "python")]
-    if os.path.isdir(os.path.join(PACKAGES, "node_modules")):
+    if NODE.installed:
         shutil.copy(os.path.join(CLIENTS, "node", "test", "keyv.test.js"), PACKAGES)
         yield "Keyv", ["node", os.path.join(PACKAGES, "keyv.test.js")], []
 

@@ -10,7 +10,6 @@ import contextlib
 import glob
 import importlib.util
 import os
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -19,6 +18,7 @@ from client_builds import CLIENTS, build_go, build_java
 from clients import Sealed
 from cluster import BUILD, PATIENCE, check, main, say, stand_still, wait
 from secured import SecuredSite
+from toolchains import NODE
 
 TIMEOUT = "timeout=3600"  # A client that waited for a reply would outlast the test.
 ENDED_BY_EACH = 3  # The main session ends in two partitions, and the session for locks in one.
@@ -30,7 +30,7 @@ def commands(folder):
         python = [sys.executable, "-B", os.path.join(CLIENTS, "python", "tests", "closer.py")]
         yield "Python", python
         yield "asyncio", [*python, "asyncio"]
-    if shutil.which("node"):
+    if NODE.installed:
         yield "Node.js", ["node", os.path.join(CLIENTS, "node", "test", "closer.js")]
     if go := build_go(folder):
         yield "Go", ["env", "CLOSER=yes", *go, "-test.run=^TestCloser$"]

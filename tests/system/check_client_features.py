@@ -11,7 +11,6 @@ SPDX-License-Identifier: MPL-2.0
 import contextlib
 import importlib.util
 import os
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -20,12 +19,13 @@ from client_builds import CLIENTS, build_go, build_java
 from clients import sealed
 from cluster import PATIENCE, check, main, say
 from secured import SecuredSite
+from toolchains import NODE
 
 
 def commands(folder):
     if importlib.util.find_spec("msgpack"):
         yield [sys.executable, "-B", os.path.join(CLIENTS, "python", "tests", "check_features.py")]
-    if shutil.which("node") and int(subprocess.check_output(["node", "-p", "process.versions.node.split('.')[0]"])) >= 18:
+    if NODE.installed:
         yield ["node", os.path.join(CLIENTS, "node", "test", "features.js")]
     if go := build_go(folder):
         yield [*go, "-test.run=^TestFeatures$"]

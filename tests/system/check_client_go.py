@@ -5,20 +5,17 @@ before one is killed. It is built without a network.
 SPDX-License-Identifier: MPL-2.0
 """
 import os
-import sys
 import tempfile
 
 from client_builds import CLIENTS, build_go
 from clients import play
 from cluster import BUILD, main
+from toolchains import GO
 
 
 def scenario():
     with tempfile.TemporaryDirectory() as folder:
         go = build_go(folder)
-        if not go:
-            print("Go 1.23 or later is not installed")
-            sys.exit(77)
         environment = dict(os.environ, ZGRID_CASES=os.path.join(CLIENTS, "cases.json"), ZGRIDD=os.path.abspath(BUILD + "/zgridd"))
         for minor in "34":
             if os.path.exists(old := os.path.join(BUILD, "release-0." + minor, "zgridd")):
@@ -27,4 +24,5 @@ def scenario():
                     [*go, "-test.run", "^TestHistory$"], environment)
 
 
+GO.require()
 main("the Go client", scenario, 120)

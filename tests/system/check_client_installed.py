@@ -12,6 +12,7 @@ import subprocess
 import sys
 import tempfile
 
+import toolchains
 from cluster import BUILD, PATIENCE, SANITIZED, SOURCE, check, main, say
 
 if SANITIZED:
@@ -121,6 +122,8 @@ def python(folder, env):
 
 
 def node(folder, env):
+    if not toolchains.NODE.installed:
+        return "it needs " + toolchains.NODE.name
     if not shutil.which("npm"):
         return "npm is not installed"
     env = dict(env, npm_config_cache=os.path.join(folder, "cache"), npm_config_offline="true", npm_config_audit="false",
@@ -141,8 +144,8 @@ def node(folder, env):
 
 
 def go(folder, env):
-    if not shutil.which("go"):
-        return "Go is not installed"
+    if not toolchains.GO.installed:
+        return "it needs " + toolchains.GO.name
     env = dict({"GOCACHE": os.path.join(os.path.abspath(BUILD), "go-cache")} if "HOME" not in os.environ else {}, **env,
                GOFLAGS="-mod=mod", GOPROXY="off", GOTOOLCHAIN="local", GO111MODULE="on", GOWORK="off")
     write(folder, "main.go", GO)
@@ -166,10 +169,10 @@ def go(folder, env):
 
 
 def java(folder, env):
-    if not all(map(shutil.which, ("java", "javac", "jar"))):
-        return "no JDK is installed"
+    if not toolchains.JAVA.installed:
+        return "it needs " + toolchains.JAVA.name
     brief = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
-    javac = ["javac", *("-J" + option for option in brief), "--release", "17", "-proc:none"]
+    javac = ["javac", *("-J" + option for option in brief), "--release", "25", "-proc:none"]
     package = os.path.join(folder, "zgrid-client.jar")
     run(*javac, "-d", os.path.join(folder, "classes"),
         *glob.glob(os.path.join(CLIENTS, "java", "src", "main", "java", "zgrid", "*.java")))

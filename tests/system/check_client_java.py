@@ -7,12 +7,12 @@ SPDX-License-Identifier: MPL-2.0
 import os
 import signal
 import subprocess
-import sys
 import tempfile
 
 from client_builds import CLIENTS, build_java
 from clients import Sealed, play, run
 from cluster import BUILD, check, main, stand_still
+from toolchains import JAVA
 
 
 def run_service(java: list[str], folder: str, build: str = BUILD, *flags: str) -> None:
@@ -44,9 +44,6 @@ def run_service(java: list[str], folder: str, build: str = BUILD, *flags: str) -
 def scenario():
     with tempfile.TemporaryDirectory() as folder:
         java = build_java()
-        if not java:
-            print("no javac of Java 17 or later is installed")
-            sys.exit(77)
         run([*java, "zgrid.KeyOrderTest"])
         run_service(java, folder)
         for release in ("0.3", "0.4"):
@@ -57,4 +54,5 @@ def scenario():
                     [*java, "zgrid.Kill"], [*java, "zgrid.History"])
 
 
+JAVA.require()
 main("the Java client", scenario, 300)

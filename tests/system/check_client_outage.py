@@ -12,7 +12,6 @@ import contextlib
 import importlib.util
 import itertools
 import os
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -23,6 +22,7 @@ net.enter()
 
 from client_builds import CLIENTS, build_go, build_java  # noqa: E402
 from cluster import BUILD, PATIENCE, Cluster, check, main, say, wait, zgp  # noqa: E402
+from toolchains import NODE  # noqa: E402
 
 TOOL_WORKER = """
 z="$1 --server $2"
@@ -45,7 +45,7 @@ def commands(folder):
     if importlib.util.find_spec("msgpack"):
         program = os.path.join(CLIENTS, "python", "tests", "worker.py")
         yield "Python", lambda node, key: [sys.executable, "-B", program, url(node), key]
-    if shutil.which("node"):
+    if NODE.installed:
         yield "Node.js", lambda node, key: ["node", os.path.join(CLIENTS, "node", "test", "worker.js"), url(node), key]
     if go := build_go(folder):
         yield "Go", lambda node, key: ["env", "WORKER_QUEUE=" + key, *go, "-test.run=^TestWorker$", url(node)]

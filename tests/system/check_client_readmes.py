@@ -16,8 +16,9 @@ import subprocess
 import sys
 import tempfile
 
-from client_builds import QUICK_START, java_classes, version
+from client_builds import QUICK_START, java_classes
 from cluster import BUILD, PATIENCE, SANITIZED, SOURCE, check, main, say
+from toolchains import GO, JAVA, NODE
 
 CLIENTS = pathlib.Path(SOURCE).resolve() / "clients"
 INSTALLED = pathlib.Path(sys.argv[1]).resolve() if len(sys.argv) > 1 else None
@@ -46,7 +47,7 @@ def run_node(directory, program):
 def run_go(directory, program):
     (directory / "main.go").write_text(program)
     (directory / "go.mod").write_text(
-        'module example\ngo 1.23\nrequire zgrid v0.0.0\nreplace zgrid => "%s"\n' % ((INSTALLED or CLIENTS) / "go"))
+        'module example\ngo 1.27\nrequire zgrid v0.0.0\nreplace zgrid => "%s"\n' % ((INSTALLED or CLIENTS) / "go"))
     cache = {} if "HOME" in os.environ else {"GOCACHE": os.path.join(os.path.abspath(BUILD), "go-cache")}
     return run(directory, "go", "run", ".", GOFLAGS="-mod=mod", GOPROXY="off", GOTOOLCHAIN="local", GO111MODULE="on",
                GOWORK="off", **cache)
@@ -61,9 +62,9 @@ def run_java(directory, program):
 #  The client's directory, the tag of its code blocks, whether its tools are installed, and how to run a program
 LANGUAGES = (
     ("python", "python", lambda: importlib.util.find_spec("msgpack"), run_python),
-    ("node", "js", lambda: version(r"v(\d+)", "node", "--version") >= 18, run_node),
-    ("go", "go", lambda: version(r"go1\.(\d+)", "go", "version") >= 23, run_go),
-    ("java", "java", lambda: version(r"javac (\d+)", "javac", "-version") >= 17, run_java),
+    ("node", "js", lambda: NODE.installed, run_node),
+    ("go", "go", lambda: GO.installed, run_go),
+    ("java", "java", lambda: JAVA.installed, run_java),
 )
 
 

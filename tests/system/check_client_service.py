@@ -26,9 +26,10 @@ if not importlib.util.find_spec("msgpack"):
     print("python3-msgpack is not installed")
     sys.exit(77)
 
-from client_builds import CLIENTS, build_go, build_java, version
+from client_builds import CLIENTS, build_go, build_java
 from cluster import BUILD, PATIENCE, check, main, say, stand_still, wait
 from secured import SecuredSite
+from toolchains import NODE
 
 sys.path.insert(0, os.path.join(CLIENTS, "python"))
 import zgrid  # noqa: E402
@@ -45,8 +46,7 @@ def command_of(language: str, directory: str) -> Optional[List[str]]:
     if language == "python":
         return [sys.executable, "-B", os.path.join(CLIENTS, "python", "tests", "service.py")]
     if language == "node":
-        installed = version(r"v(\d+)", "node", "--version") >= 18
-        return ["node", os.path.join(CLIENTS, "node", "test", "service.js")] if installed else None
+        return ["node", os.path.join(CLIENTS, "node", "test", "service.js")] if NODE.installed else None
     if language == "go":
         return (go := build_go(directory)) and [*go, "-test.run=^TestService$"]
     if language == "java":
@@ -169,7 +169,7 @@ def service_main(default_jobs: int) -> None:
                     run(language, command, jobs)
                     tested.append(language)
                 else:
-                    print("%s is not installed" % language)
+                    print("%s is left out" % language)
         if not tested:
             sys.exit(77)
         return "the scores of %d jobs are exact in %s" % (jobs, ", ".join(tested))

@@ -12,6 +12,7 @@ esac
 packages=${CLIENT_PACKAGES:-$(cd "${ZGRID_BUILD:-.}" && pwd)/client-packages}/node_modules
 python=${TEST_PYTHON:-/usr/bin/python3}
 cd "${ZGRID_SOURCE:-.}" || exit 1
+. tools/toolchains.sh
 folder=$(mktemp -d) || exit 1
 trap 'rm -rf "$folder"' EXIT
 
@@ -23,7 +24,7 @@ look_python ()
 
 look_go ()
 {
-    command -v gofmt && cd clients/go || return 77
+    has_go && cd clients/go || return 77
     ! gofmt -l . ../../bench/go ../../bench/registry ../../bench/stores ../../examples/registry \
         ../../tests/redis/go | grep . \
         && GOFLAGS=-mod=readonly GOPROXY=off GOTOOLCHAIN=local GOWORK=off go vet .
@@ -38,7 +39,8 @@ look_java ()
 
 look_node ()
 {
-    [ -x "$packages/.bin/eslint" ] && cd clients/node || return 77
+    PATH=$packages/.bin:$PATH
+    has_node && [ -x "$packages/.bin/eslint" ] && command -v tsc && cd clients/node || return 77
     "$packages/.bin/eslint" -c eslint.config.js . \
         && "$packages/.bin/eslint" -c eslint.config.js --stdin --stdin-filename worker.mjs \
             < ../../examples/registry/worker.mjs \
@@ -58,7 +60,7 @@ for name in python go java node; do
     code=$(cat "$folder/$name.code")
     case $code in
     0) passed=$((passed + 1)) ;;
-    77) echo "$name: its linter is not installed" ;;
+    77) grep "or later is not installed" "$folder/$name" || echo "$name: its linter is not installed" ;;
     *)
         failed=1
         echo "$name:"

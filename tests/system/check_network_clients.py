@@ -15,8 +15,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import net
 import sandbox
-from client_builds import CLIENTS, build_go, build_java, version
+from client_builds import CLIENTS, build_go, build_java
 from cluster import BUILD, PATIENCE, Cluster, Failed, check, main, say, wait
+from toolchains import NODE
 
 HOST = "server.zgrid.test"
 
@@ -25,7 +26,7 @@ def build_clients():
     """The command and the user number of each client. Odd users of the Python program use asyncio."""
     python = [sys.executable, "-B", os.path.join(CLIENTS, "python", "tests", "check_history.py")]
     programs = {"C": ([os.path.join(BUILD, "tests", "system", "c_client")], 0), "Python": (python, 0), "asyncio": (python, 1)}
-    if version(r"v(\d+)", "node", "--version") >= 18:
+    if NODE.installed:
         programs["Node.js"] = ["node", os.path.join(CLIENTS, "node", "test", "history.js")], 0
     if go := build_go(os.path.abspath(BUILD)):
         programs["Go"] = [*go, "-test.run", "^TestHistory$"], 0

@@ -14,10 +14,11 @@ import sys
 import tempfile
 import time
 
-from client_builds import CLIENTS, QUICK_START, build_java, version
+from client_builds import CLIENTS, QUICK_START, build_java
 from cluster import BUILD, PATIENCE, SOURCE, check, free_ports, main, say, stand_still, wait, zmq
 from guides import read_blocks
 from secured import SecuredSite
+from toolchains import GO, JAVA, NODE
 
 EXAMPLES = pathlib.Path(SOURCE).resolve() / "examples" / "registry"
 PROGRAMS = pathlib.Path(BUILD).resolve() / "examples" / "registry"
@@ -65,8 +66,10 @@ def check_late_reply() -> None:
 
 def build_workers(directory):
     """The command of each language's worker. As in the other tests, Go is left out unless it is recent enough."""
+    NODE.require()
+    JAVA.require()
     commands = {"C": [PROGRAMS / "worker"], "Python": [sys.executable, "-B", EXAMPLES / "worker.py"]}
-    if (BINDINGS / "node").exists() and shutil.which("node"):
+    if (BINDINGS / "node").exists():
         (directory / "node_modules").mkdir()
         (directory / "node_modules" / "zgrid").symlink_to(os.path.join(CLIENTS, "node"))
         (directory / "node_modules" / "zeromq").symlink_to(BINDINGS / "node" / "node_modules" / "zeromq")
@@ -77,7 +80,7 @@ def build_workers(directory):
         subprocess.run(["javac", *("-J" + option for option in QUICK_START), "-Xlint:all,-path", "-Werror", "-cp", path,
                         "-d", directory, EXAMPLES / "Worker.java"], check=True)
         commands["Java"] = [*java[:-1], path, "Worker"]
-    if (BINDINGS / "go_client").exists() and version(r"go1\.(\d+)", "go", "version") >= 23:
+    if GO.installed and (BINDINGS / "go_client").exists():
         #  tests/interop/zeromq/install.sh has downloaded the same modules.
         environment = {"HOME": str(BINDINGS), **os.environ, "GOFLAGS": "-mod=readonly -buildvcs=false", "GOPROXY": "off",
                        "GOTOOLCHAIN": "local", "GOWORK": "off"}

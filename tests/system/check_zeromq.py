@@ -5,12 +5,12 @@ one with keys. install.sh there installs them, as `make interop` does; ZEROMQ_CL
 SPDX-License-Identifier: MPL-2.0
 """
 import os
-import shutil
 import subprocess
 import sys
 import tempfile
 
 from cluster import BUILD, SOURCE, Cluster, check, main, say
+from toolchains import GO, JAVA, NODE
 
 FOLDER = os.path.abspath(os.environ.get("ZEROMQ_CLIENTS") or os.path.join(BUILD, "zeromq-clients"))
 PROGRAMS = os.path.join(os.path.abspath(SOURCE), "tests", "interop", "zeromq")
@@ -19,11 +19,11 @@ JARS = os.path.join(FOLDER, "java")
 
 def commands():
     """Those that are installed, by the names of their libraries."""
-    if os.path.exists(os.path.join(FOLDER, "node")) and shutil.which("node"):
+    if NODE.installed and os.path.exists(os.path.join(FOLDER, "node")):
         yield "zeromq.js", ["node", os.path.join(PROGRAMS, "node", "client.js")]
-    if os.path.exists(JARS) and shutil.which("java"):
+    if JAVA.installed and os.path.exists(JARS):
         yield "JeroMQ", ["java", "-cp", JARS + "/*", os.path.join(PROGRAMS, "java", "Client.java")]
-    if os.path.exists(os.path.join(FOLDER, "go_client")):
+    if GO.installed and os.path.exists(os.path.join(FOLDER, "go_client")):
         yield "go-zeromq", [os.path.join(FOLDER, "go_client")]
 
 
@@ -54,6 +54,8 @@ def options(folder):
 
 def scenario():
     clients = dict(commands())
+    if not (NODE.installed or JAVA.installed or GO.installed):
+        sys.exit(77)
     if not clients:
         print("tests/interop/zeromq/install.sh has not installed the clients")
         sys.exit(1 if os.environ.get("REDIS_REQUIRED") == "yes" else 77)

@@ -6,27 +6,19 @@ import fcntl
 import hashlib
 import os
 import pathlib
-import re
 import shutil
 import subprocess
 
 from cluster import BUILD, SOURCE, check
+from toolchains import GO, JAVA
 
 CLIENTS = os.path.join(os.path.abspath(SOURCE), "clients")
 QUICK_START = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]  # For Java programs that run a few seconds
 
 
-def version(pattern, *command):
-    """The version number that a tool prints, or 0 if the tool is not installed."""
-    if not shutil.which(command[0]):
-        return 0
-    found = re.search(pattern, subprocess.check_output(command, stderr=subprocess.STDOUT, text=True))
-    return int(found[1]) if found else 0
-
-
 def build_go(folder):
-    """The command that runs the Go client's tests, or None without Go 1.23. GO_TEST_FLAGS can add -race."""
-    if version(r"go1\.(\d+)", "go", "version") < 23:
+    """The command that runs the Go client's tests, or None without Go 1.27. GO_TEST_FLAGS can add -race."""
+    if not GO.installed:
         return None
     program = os.path.join(folder, "client_go.test")
     cache = {} if "HOME" in os.environ else {"GOCACHE": os.path.join(os.path.abspath(BUILD), "go-cache")}
@@ -47,14 +39,14 @@ def java_classes() -> str:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (classes / digest).exists():
             shutil.rmtree(classes, ignore_errors=True)
-            subprocess.run(["javac", *("-J" + option for option in QUICK_START), "--release", "17", "-proc:none",
+            subprocess.run(["javac", *("-J" + option for option in QUICK_START), "--release", "25", "-proc:none",
                             "-d", classes, *files], check=True, timeout=600)
             (classes / digest).touch()
     return str(classes)
 
 
 def build_java():
-    """The command that runs a class of the Java client's tests once its name is appended, or None without Java 17."""
-    if not shutil.which("java") or version(r"javac (\d+)", "javac", "-version") < 17:
+    """The command that runs a class of the Java client's tests once its name is appended, or None without Java 25."""
+    if not JAVA.installed:
         return None
     return ["java", *QUICK_START, "-cp", java_classes()]

@@ -230,6 +230,7 @@ dist_check_SCRIPTS += tests/system/check_application.py
 TESTS += tests/system/check_application.py
 TESTS += $(CLUSTER_TESTS) tests/system/check_clock.py tests/system/check_http.py tests/system/check_notify.py \
     tests/system/check_overview.py
+EXTRA_DIST += tests/system/toolchains.py
 EXTRA_DIST += tests/system/services.py tests/system/machines.py tests/system/browser.py tests/system/picture.py tests/system/clients.py tests/system/client_builds.py tests/system/cluster.py tests/system/confine.py tests/system/net.py tests/system/naive.py tests/system/proxy.py \
     tests/system/operator-tools.sh tests/system/soak-live.sh
 CLEANFILES += cluster-tests-*.lock java-classes.lock client_go.test release-*.lock soak-live.log

@@ -61,13 +61,13 @@ import collections
 import contextlib
 import importlib.util
 import os
-import shutil
 import signal
 import subprocess
 import sys
 
 from client_builds import CLIENTS, build_go, build_java
 from cluster import BUILD, Failed, check, say, stand_still, wait
+from toolchains import NODE
 
 Report = collections.namedtuple("Report", "is_up entry_status is_stale table_status changes table")
 
@@ -79,7 +79,7 @@ def commands(folder):
         yield "C", [os.path.join(BUILD, "tests", "system", "registrant")]
     if "Python" in wanted and importlib.util.find_spec("msgpack"):
         yield "Python", [sys.executable, "-B", os.path.join(CLIENTS, "python", "tests", "registrant.py")]
-    if "Node.js" in wanted and shutil.which("node"):
+    if "Node.js" in wanted and NODE.installed:
         yield "Node.js", ["node", os.path.join(CLIENTS, "node", "test", "registrant.js")]
     if "Go" in wanted and (go := build_go(folder)):
         yield "Go", ["env", "REGISTRANT=yes", *go, "-test.run=^TestRegistrant$"]

@@ -221,10 +221,9 @@ class Background {
     signal?.throwIfAborted();
     if (isReached()) return;
     if (this.stoppedBy ?? this.rejection) throw this.stoppedBy ?? this.rejection;
-    const waiter = { goal, isReached };
-    const reached = new Promise((resolve, reject) => {
-      this.#waiters.add(Object.assign(waiter, { resolve, reject }));
-    });
+    const { promise: reached, resolve, reject } = Promise.withResolvers();
+    const waiter = { goal, isReached, resolve, reject };
+    this.#waiters.add(waiter);
     this.#wake?.();
     try {
       if (await fulfilledBy(unlessAborted(reached, signal), performance.now() + timeout * 1000) || isReached()) return;

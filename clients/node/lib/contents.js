@@ -4,7 +4,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
-const { createHash, hash: hashOnce } = require('./builtins.js').crypto;
+const { hash: hashOnce } = require('./builtins.js').crypto;
 const { textOf } = require('./calls.js');
 const { Refused, S, TableTooLarge } = require('./errors.js');
 const { StagedMap } = require('./staged.js');
@@ -19,12 +19,9 @@ const { decodeChange } = require('./watch.js');
 const SHORT_VALUE = 256; // Up to this many bytes, a copy of a value is much cheaper than its hash.
 const STEP_ITEMS = 16; // Reading the clock after every small entry would take a tenth of the time.
 
-//  Node.js 20.12 added a function that needs no native object for each value, and is therefore much faster.
-const sha256 = hashOnce ? (data) => hashOnce('sha256', data, 'latin1') : (data) => createHash('sha256').update(data).digest('latin1');
-
 //  Values are compared by a digest of their bytes, so that the table does not hold large ones twice. A hash begins with a character
 //  that is not a byte, so it never equals a short value.
-const digestOf = (data) => (data.length <= SHORT_VALUE ? data.toString('latin1') : `\u0100${sha256(data)}`);
+const digestOf = (data) => (data.length <= SHORT_VALUE ? data.toString('latin1') : `\u0100${hashOnce('sha256', data, 'latin1')}`);
 
 //  An ASCII key or field is the same as its ID, so they share one string.
 function nameOf(id, bytes) {

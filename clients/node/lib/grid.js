@@ -210,10 +210,8 @@ class Grid {
 
   close() {
     if (!this.#closing) {
-      let resolve;
-      this.#closing = new Promise((settle) => {
-        resolve = settle;
-      });
+      const { promise, resolve } = Promise.withResolvers();
+      this.#closing = promise;
       resolve(this.#close()); // The promise must exist first, because a listener of `lost` may call close again.
     }
     return this.#closing;

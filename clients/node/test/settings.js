@@ -52,7 +52,7 @@ test('neither objects nor errors show the secret', () => {
 
 test('CommonJS gets the same objects, even where it cannot require ES modules', () => {
   assert.deepEqual(createRequire(import.meta.url)('zgrid'), { ...zgrid });
-  const flags = ['--no-experimental-require-module'].filter((flag) => process.allowedNodeEnvironmentFlags.has(flag));
+  const flags = ['--no-require-module'];
   execFileSync(process.execPath, [...flags, '--input-type=commonjs', '-e', "require('zgrid'); require('zgrid/keyv')"],
     { cwd: new URL('..', import.meta.url) });
 });
@@ -68,10 +68,10 @@ function runLikeBundle(program) {
   execFileSync(process.execPath, ['--input-type=commonjs', '-e', prelude + program], { cwd: new URL('..', import.meta.url) });
 }
 
-test('it can be required in an ES module bundle', { skip: !process.getBuiltinModule }, () => {
+test('it can be required in an ES module bundle', () => {
   runLikeBundle("require('zgrid'); require('zgrid/keyv')");
 });
 
-test('it can be imported in an ES module bundle, even without getBuiltinModule', () => {
-  for (const name of ['zgrid', 'zgrid/keyv']) runLikeBundle(`delete process.getBuiltinModule; import('${name}')`);
+test('it can be imported in an ES module bundle', () => {
+  for (const name of ['zgrid', 'zgrid/keyv']) runLikeBundle(`import('${name}')`);
 });

@@ -1,6 +1,6 @@
 module zgrid/examples/registry/worker
 
-go 1.23.0
+go 1.27
 
 require (
 	github.com/go-zeromq/zmq4 v0.17.0
@@ -9,8 +9,8 @@ require (
 
 require (
 	github.com/go-zeromq/goczmq/v4 v4.2.2 // indirect
-	golang.org/x/sync v0.7.0 // indirect
-	golang.org/x/text v0.15.0 // indirect
+	golang.org/x/sync v0.25.0 // indirect
+	golang.org/x/text v0.45.0 // indirect
 )
 
 replace zgrid => ../../../clients/go

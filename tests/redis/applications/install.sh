@@ -5,6 +5,8 @@
 #  SPDX-License-Identifier: MPL-2.0
 set -e
 here=$(cd "$(dirname "$0")" && pwd)
+#  shellcheck source=tools/toolchains.sh
+. "$here/../../../tools/toolchains.sh"
 #  shellcheck source=tests/redis/installers.sh
 . "$here/../installers.sh"
 mkdir -p "${1:?a directory is missing}"
@@ -30,8 +32,9 @@ from_conda_forge ()
 }
 
 for project in redisson spring; do
+    has_java || break
     install $project from_maven $project "$(cksum < "$here/$project/pom.xml")"
-    javac --release 17 -proc:none -cp "$project/*" -d $project \
+    javac --release 25 -proc:none -cp "$project/*" -d $project \
         "$here/Application.java" "$here/$project"/*.java
 done
 

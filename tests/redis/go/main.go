@@ -125,7 +125,15 @@ func pipelines(db redis.UniversalClient) {
 			equal("GET in a pipeline", reply.(*redis.StringCmd).Val(), fmt.Sprint(at/2))
 		}
 	}
-	//  Of many slots: MULTI and EXEC
+	multi := db.TxPipeline()
+	multi.Set(none, "{t}n", 1, 0)
+	sum := multi.Incr(none, "{t}n")
+	must(multi.Exec(none))
+	equal("INCR in a transaction", sum.Val(), int64(2))
+}
+
+// transaction uses keys of many slots. The cluster client of go-redis refuses to send that, so it needs a plain client.
+func transaction(db *redis.Client) {
 	for at, reply := range must(db.TxPipelined(none, func(pipe redis.Pipeliner) error {
 		for at := 0; at < 20; at++ {
 			pipe.IncrBy(none, fmt.Sprintf("p:%d", at), 1)
@@ -244,6 +252,7 @@ func groups(kind string, addresses []string) {
 	for _, group := range []func(redis.UniversalClient){values, counters, generic, expiry, pipelines} {
 		group(db)
 	}
+	transaction(node)
 	topics(db, db.Subscribe(none, "news"))
 	maps(node)
 	connection(node.Conn())

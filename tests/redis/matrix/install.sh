@@ -1,10 +1,12 @@
 #!/bin/sh
 #  install.sh DIRECTORY: installs each release in releases.txt into DIRECTORY/LIBRARY-VERSION, with a script
-#  `run` that starts its program. It needs pip, npm, Maven, apt-get and PHP 8.2. The Go libraries are left out
-#  without Go 1.26, and redis-rs without Rust 1.88. Nothing is downloaded twice.
+#  `run` that starts its program. It needs pip, npm, Maven, apt-get and PHP 8.2. A library is left out if
+#  its language is too old. Nothing is downloaded twice.
 #  SPDX-License-Identifier: MPL-2.0
 set -e
 here=$(cd "$(dirname "$0")" && pwd)
+#  shellcheck source=tools/toolchains.sh
+. "$here/../../../tools/toolchains.sh"
 #  shellcheck source=tests/redis/installers.sh
 . "$here/../installers.sh"
 mkdir -p "${1:?a directory is missing}"
@@ -30,8 +32,9 @@ from_maven ()
 #  java_program CLASS GROUP ARTIFACT VERSION
 java_program ()
 {
+    has_java || return 0
     install "$library-$version" from_maven "$2" "$3" "$4"
-    javac --release 17 -proc:none -cp "$directory/*" -d "$directory" \
+    javac --release 25 -proc:none -cp "$directory/*" -d "$directory" \
         "$here/java/Steps.java" "$here/java/$1.java"
     launcher java -Xmx100m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$directory:$directory/*" "$1"
 }
@@ -39,20 +42,14 @@ java_program ()
 #  go_program MODFILE: one module cannot require two releases of rueidis
 go_program ()
 {
-    if ! go version 2> /dev/null | grep -qE 'go1\.(2[6-9]|[3-9][0-9])'; then
-        echo "$library is not installed, because that needs Go 1.26 or later"
-        return
-    fi
+    has_go || return 0
     (cd "$here/go" && go build -buildvcs=false -modfile "$1" -o "$directory/steps" "./$library")
     launcher "$directory/steps" "$version"
 }
 
 rust_program ()
 {
-    if ! cargo --version 2> /dev/null | grep -qE ' 1\.(8[89]|9[0-9]|[0-9]{3})'; then
-        echo "$library is not installed, because that needs Rust 1.88 or later"
-        return
-    fi
+    has_rust || return 0
     cargo build --quiet --locked --manifest-path "$here/rust/Cargo.toml" --target-dir "$top/rust"
     launcher "$top/rust/debug/redis-matrix" "$version"
 }

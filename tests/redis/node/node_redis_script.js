@@ -3,7 +3,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 const assert = require('assert');
-const { commandOptions, createClient, createCluster } = require('redis');
+const { RESP_TYPES, createClient, createCluster } = require('redis');
 const { kind, load, addresses, password, run, start } = require('./script.js');
 
 const equal = assert.deepStrictEqual;
@@ -24,7 +24,7 @@ async function strings(redis) {
   equal(await redis.get('{k}a'), 'two');
   equal(await redis.get('{k}none'), null);
   equal(await redis.getSet('{k}a', 'one'), 'two');
-  equal(await redis.setNX('{k}a', 'two'), false);
+  equal(await redis.setNX('{k}a', 'two'), 0);
   equal(await redis.setEx('{k}e', 100, 'x'), 'OK');
   equal(await redis.pSetEx('{k}e', 100000, 'y'), 'OK');
   equal(await redis.getEx('{k}e', { PERSIST: true }), 'y');
@@ -37,7 +37,7 @@ async function strings(redis) {
   equal(await redis.setRange('{k}a', 0, 'O'), 4);
   const bytes = Buffer.from(Array.from({ length: 256 }, (_, at) => at));
   equal(await redis.set(bytes, bytes), 'OK');
-  equal(await redis.get(commandOptions({ returnBuffers: true }), bytes), bytes);
+  equal(await redis.withTypeMapping({ [RESP_TYPES.BLOB_STRING]: Buffer }).get(bytes), bytes);
   equal(await redis.del(bytes), 1);
   await assert.rejects(redis.set('{k}a', 'x', { EX: 0 }), /ERR invalid expire time in 'set' command/);
 }
@@ -56,8 +56,8 @@ async function generic(redis) {
   equal(await redis.type('{k}a'), 'string');
   equal(await redis.touch(['{k}a', '{k}none']), 1);
   equal(await redis.rename('{k}a', '{k}b'), 'OK');
-  equal(await redis.renameNX('{k}b', '{k}n'), false);
-  equal(await redis.copy('{k}b', '{k}c'), true);
+  equal(await redis.renameNX('{k}b', '{k}n'), 0);
+  equal(await redis.copy('{k}b', '{k}c'), 1);
   equal(await redis.objectEncoding('{k}n'), 'int');
   equal(await redis.unlink(['{k}c', '{k}none']), 1);
   equal(await redis.del(['{k}b', '{k}x', '{k}y']), 3);
@@ -68,15 +68,15 @@ async function expiry(redis) {
   const within = (number, most) => assert.ok(number > most - 30 && number <= most, `${number}, not ${most}`);
   equal(await redis.set('{k}t', 'v'), 'OK');
   equal(await redis.ttl('{k}t'), -1);
-  equal(await redis.expire('{k}t', 100), true);
-  equal(await redis.expire('{k}t', 200, 'LT'), false);
+  equal(await redis.expire('{k}t', 100), 1);
+  equal(await redis.expire('{k}t', 200, 'LT'), 0);
   within(await redis.ttl('{k}t'), 100);
-  equal(await redis.pExpire('{k}t', 200000), true);
+  equal(await redis.pExpire('{k}t', 200000), 1);
   within(await redis.pTTL('{k}t') / 1000, 200);
-  equal(await redis.persist('{k}t'), true);
-  equal(await redis.expireAt('{k}t', 4102444800), true);
+  equal(await redis.persist('{k}t'), 1);
+  equal(await redis.expireAt('{k}t', 4102444800), 1);
   equal(await redis.expireTime('{k}t'), 4102444800);
-  equal(await redis.pExpire('{k}t', -1), true);
+  equal(await redis.pExpire('{k}t', -1), 1);
   equal(await redis.exists('{k}t'), 0);
 }
 
@@ -100,8 +100,8 @@ async function transactions(redis) {
 
 async function scans(redis) {
   const found = [];
-  for await (const key of redis.scanIterator({ MATCH: '{p}*', COUNT: 100 }))
-    found.push(key);
+  for await (const keys of redis.scanIterator({ MATCH: '{p}*', COUNT: 100 }))
+    found.push(...keys);
   equal(found.sort(), Array.from({ length: 500 }, (_, at) => `{p}${at}`).sort());
   assert.ok((await redis.dbSize()) >= 1000);
   equal((await redis.keys('{p}1?')).length, 10);
@@ -136,7 +136,7 @@ async function topics(redis, asker) {
   await hearer.pUnsubscribe('w*');
   await hearer.sUnsubscribe('shard');
   if (hearer !== redis)
-    await hearer.quit();
+    await hearer.close();
 }
 
 async function connection(redis) {
@@ -159,19 +159,19 @@ async function server(redis) {
   equal(Object.keys(await redis.configGet('maxmemory')), ['maxmemory']);
   assert.ok((await redis.commandCount()) > 80);
   equal((await redis.commandInfo(['get']))[0].name, 'get');
-  assert.ok(Math.abs(await redis.time() - Date.now()) < 60000);
+  assert.ok(Math.abs((await redis.time())[0] * 1000 - Date.now()) < 60000);
   equal((await redis.role()).role, 'master');
   assert.ok((await redis.memoryUsage('{k}n')) > 0);
 }
 
 async function cluster(redis) {
   equal(await redis.clusterKeySlot('{foo}bar'), 12182);
-  equal((await redis.clusterInfo()).state, 'ok');
+  assert.match(await redis.clusterInfo(), /^cluster_state:ok\r$/m);
   const slots = await redis.clusterSlots();
   equal(slots.reduce((total, { from, to }) => total + to - from + 1, 0), 16384);
-  const owners = new Set(slots.map(({ master }) => `${master.ip}:${master.port}`));
+  const owners = new Set(slots.map(({ master }) => `${master.host}:${master.port}`));
   equal(owners, new Set(addresses.map(({ host, port }) => `${host}:${port}`)));
-  equal((await redis.clusterNodes()).filter(({ flags }) => flags.includes('myself')).length, 1);
+  equal((await redis.clusterNodes()).match(/\bmyself\b/g).length, 1);
 }
 
 async function maps(redis) {
@@ -197,8 +197,8 @@ async function groups() {
   await topics(redis, node);
   for (const group of [scans, connection, server, maps, cluster])
     await group(node);
-  await redis.quit();
-  await node.quit();
+  await redis.close();
+  await node.close();
   console.log('done');
 }
 

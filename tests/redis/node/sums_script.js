@@ -28,8 +28,8 @@ async function nodeRedis() {
   //  It lists a master for each range of slots
   for (const master of new Set(cluster.masters)) {
     const node = await cluster.nodeClient(master);
-    for await (const key of node.scanIterator({ COUNT: 100 }))
-      sums.scan += Boolean(key);
+    for await (const some of node.scanIterator({ COUNT: 100 }))
+      sums.scan += some.length;
     sums.keys += (await node.keys('*')).length;
     sums.size += await node.dbSize();
   }

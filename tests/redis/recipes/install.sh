@@ -7,6 +7,8 @@ set -e
 here=$(cd "$(dirname "$0")" && pwd)
 #  shellcheck source=tests/redis/installers.sh
 . "$here/../installers.sh"
+#  shellcheck source=tools/toolchains.sh
+. "$here/../../../tools/toolchains.sh"
 mkdir -p "${1:?a folder is missing}"
 folder=$(cd "$1" && pwd)
 
@@ -20,22 +22,24 @@ sh "$here/../node/install.sh" "$folder/node" "$here/node"
 sh "$here/../queues/install.sh" "$folder/queues" "$2"
 sh "$here/../sentinel/install.sh" "$folder/sentinel"
 export GOFLAGS=-mod=readonly GOTOOLCHAIN=local
-if [ -x "$(command -v go)" ] && [ "$(go env GOVERSION | cut -d. -f2)" -ge 23 ]; then
+if has_go; then
     (cd "$here/asynq" && go build -buildvcs=false -o "$folder/asynq_recipes" .)
 fi
 [ "$2" = all ] || exit 0
 
-if [ -x "$(command -v go)" ]; then
+if has_go; then
     (cd "$here/go" && go build -buildvcs=false -o "$folder/go_recipes" .)
     (cd "$here/olric" && go build -buildvcs=false -o "$folder/olric_recipes" .)
     (cd "$here/olric" && go build -buildvcs=false -o "$folder/olric_server" \
         github.com/olric-data/olric/cmd/olric-server)
 fi
-if [ -x "$(command -v mvn)" ]; then
+if has_java && [ -x "$(command -v mvn)" ]; then
+    #  The jars of earlier versions would stay on the class path.
+    rm -rf "$folder/java"
     mvn --quiet --batch-mode --file "$here/java/pom.xml" \
         dependency:copy-dependencies "-DoutputDirectory=$folder/java"
-    javac --release 17 -proc:none -cp "$folder/java/*" -d "$folder/java" "$here/java/Recipes.java"
+    javac --release 25 -proc:none -cp "$folder/java/*" -d "$folder/java" "$here/java/Recipes.java"
 fi
-if [ -x "$(command -v cargo)" ]; then
+if has_rust; then
     cargo build --quiet --locked --manifest-path "$here/rust/Cargo.toml" --target-dir "$folder/rust"
 fi

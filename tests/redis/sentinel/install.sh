@@ -1,17 +1,19 @@
 #!/bin/sh
-#  install.sh DIRECTORY: builds the Go and Java programs into DIRECTORY, if Go and Maven are available.
+#  install.sh DIRECTORY: builds the Go and Java programs into DIRECTORY, if their languages are recent enough.
 #  ../recipes/install.sh calls this, and installs the libraries of the other programs.
 #  SPDX-License-Identifier: MPL-2.0
 set -e
 here=$(cd "$(dirname "$0")" && pwd)
+#  shellcheck source=tools/toolchains.sh
+. "$here/../../../tools/toolchains.sh"
 mkdir -p "${1:?a directory is missing}"
 target=$(cd "$1" && pwd)
 
 export GOFLAGS=-mod=readonly GOTOOLCHAIN=local
-if [ -x "$(command -v go)" ] && [ "$(go env GOVERSION | cut -d. -f2)" -ge 26 ]; then
+if has_go; then
     (cd "$here/go" && go build -buildvcs=false -o "$target/go/app" .)
 fi
-if [ -x "$(command -v mvn)" ]; then
+if has_java && [ -x "$(command -v mvn)" ]; then
     cd "$target"
     if ! cmp -s "$here/pom.xml" java/pom.xml; then
         rm -rf java
@@ -19,5 +21,5 @@ if [ -x "$(command -v mvn)" ]; then
         mvn --quiet --batch-mode dependency:copy-dependencies -DoutputDirectory=java
         mv pom.xml java
     fi
-    javac --release 17 -proc:none -cp 'java/*' -d java "$here/SentinelApp.java"
+    javac --release 25 -proc:none -cp 'java/*' -d java "$here/SentinelApp.java"
 fi

@@ -18,9 +18,15 @@
       <version>7.9.0.RELEASE</version>
     </dependency>
     <dependency>
+      <!-- Jedis would otherwise bring in version 1, which cannot load slf4j-nop 2. -->
+      <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-api</artifactId>
+      <version>2.0.20</version>
+    </dependency>
+    <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-nop</artifactId>
-      <version>1.7.36</version>
+      <version>2.0.20</version>
     </dependency>
   </dependencies>
 </project>

@@ -1,4 +1,4 @@
-// node_app.js LIBRARY: stores orders with node-redis 5 or Valkey GLIDE, and reads them from replicas.
+// node_app.js LIBRARY: stores orders with node-redis or Valkey GLIDE, and reads them from replicas.
 // ../../sentinel_applications.py describes how it is run.
 // SPDX-License-Identifier: MPL-2.0
 'use strict';

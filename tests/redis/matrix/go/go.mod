@@ -1,6 +1,6 @@
 module zgrid/tests/redis/matrix
 
-go 1.26.0
+go 1.27
 
 require (
 	github.com/go-redis/redis/v8 v8.4.0

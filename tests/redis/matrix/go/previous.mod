@@ -1,5 +1,5 @@
 module zgrid/tests/redis/matrix
 
-go 1.26.0
+go 1.27
 
 require github.com/redis/rueidis v1.0.19

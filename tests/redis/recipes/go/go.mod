@@ -1,6 +1,6 @@
 module zgrid/tests/redis/recipes
 
-go 1.26.0
+go 1.27
 
 require (
 	github.com/bsm/redislock v0.10.0
@@ -8,7 +8,7 @@ require (
 	github.com/go-redsync/redsync/v4 v4.18.1
 	github.com/redis/go-redis/v9 v9.24.1
 	github.com/redis/rueidis v1.0.80
-	github.com/valkey-io/valkey-go v1.0.80
+	github.com/valkey-io/valkey-go v1.0.81
 )
 
 require (

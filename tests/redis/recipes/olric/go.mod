@@ -1,6 +1,6 @@
 module zgrid/tests/redis/recipes/olric
 
-go 1.26.0
+go 1.27
 
 require github.com/olric-data/olric v0.7.3
 

@@ -67,7 +67,7 @@ public final class GridLock implements AutoCloseable {
         long begin = Sockets.now();
         long most = wait.compareTo(Duration.ofDays(36500)) > 0 ? Machine.NEVER : Math.max(0, wait.toMillis());
         for (;;) {
-            long left = Math.max(0, Math.min(WAIT_MAX, begin + most - Sockets.now()));
+            long left = Math.clamp(begin + most - Sockets.now(), 0, WAIT_MAX);
             sentAt = System.nanoTime();
             Request reply = askInTime(
                 request(Kind.WAITS, "LOCK", map, key, null, Pack.options("px", lease, "wait", left)));

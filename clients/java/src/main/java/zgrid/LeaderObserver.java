@@ -47,7 +47,7 @@ public final class LeaderObserver implements Iterable<Leader>, AutoCloseable {
 
     /** The next state, or null if the leader stays the same for so long or the observer is closed. */
     public synchronized Leader poll(Duration wait) throws InterruptedException {
-        long end = Sockets.now() + Math.max(0, Math.min(Machine.NEVER, TimeUnit.MILLISECONDS.convert(wait)));
+        long end = Sockets.now() + Math.clamp(TimeUnit.MILLISECONDS.convert(wait), 0, Machine.NEVER);
         while (!isClosed()) {
             if (Thread.interrupted()) throw new InterruptedException();
             if (sockets.isClosed()) throw ZgridException.of(Status.CLOSED, "CHANGES", null);

@@ -24,7 +24,7 @@ final class Loader<K, V> {
         this.key = key;
         this.function = function;
         grid = map.grid();
-        deadline = began / 1_000_000 + Math.max(0, Math.min(Machine.NEVER, TimeUnit.MILLISECONDS.convert(wait)));
+        deadline = began / 1_000_000 + Math.clamp(TimeUnit.MILLISECONDS.convert(wait), 0, Machine.NEVER);
     }
 
     /** A map with its own timeout waits no longer than that for another caller's loader. */

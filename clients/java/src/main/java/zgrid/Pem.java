@@ -22,7 +22,7 @@ import java.util.List;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** Reads the PEM files that OpenSSL writes. Java 17 has no reader for private keys, or for files that mix both. */
+/** Reads the PEM files that OpenSSL writes. The PEMDecoder of Java 25 is only a preview feature. */
 final class Pem {
     private static final Pattern CERTIFICATE = Pattern.compile("(?s)-----BEGIN CERTIFICATE-----.*?"
         + "(?:-----END CERTIFICATE-----|\\z)");

@@ -16,7 +16,7 @@ final class Session {
 
     Session(Map<?, ?> hello) {
         name = (byte[]) hello.get("session");
-        partitions = hello.get("partitions") instanceof Long count ? (int) Math.max(1, Math.min(count, 1 << 14)) : 1;
+        partitions = hello.get("partitions") instanceof Long count ? Math.clamp(count, 1, 1 << 14) : 1;
         canEnd = hello.get("bye") instanceof Long flag && flag != 0;
         head = Pack.record("WITH", null, null, null, Pack.options("session", name, "ack", 1L << 32));
         Pack.setId(head, 1);

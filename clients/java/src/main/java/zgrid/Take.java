@@ -23,7 +23,7 @@ final class Take<V> {
         deadline = Operations.deadlineAfter(timeout);
         this.queue = queue;
         outstanding = queue.operations.grid().holdings.takes;
-        end = Sockets.now() + Math.max(0, Math.min(Machine.NEVER, TimeUnit.MILLISECONDS.convert(wait)));
+        end = Sockets.now() + Math.clamp(TimeUnit.MILLISECONDS.convert(wait), 0, Machine.NEVER);
     }
 
     CompletableFuture<Job<V>> start() {

@@ -31,12 +31,6 @@ public final class CasesTest {
     private int passed;
     private int failed;
 
-    /** What Maven runs. */
-    public void testCases() throws IOException {
-        run(Path.of("../cases.json"));
-        check(failed == 0, failed + " cases failed");
-    }
-
     public static void main(String[] arguments) throws IOException {
         CasesTest test = new CasesTest();
         test.run(Path.of(arguments.length > 0 ? arguments[0] : "../cases.json"));
