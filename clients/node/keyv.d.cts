@@ -18,7 +18,7 @@ export class KeyvZgrid extends EventEmitter {
   has(key: string): Promise<boolean>;
   hasMany(keys: string[]): Promise<boolean[]>;
   delete(key: string): Promise<boolean>;
-  /** true if there was one of them. */
+  /** true if there was one of them. Keyv 6 gets a result for each key instead. */
   deleteMany(keys: string[]): Promise<boolean>;
   /** Removes the entries of its namespace. */
   clear(): Promise<void>;

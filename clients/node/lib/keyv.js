@@ -12,6 +12,8 @@ const BARE = '\x1f'; // Follows the namespace in a key that Keyv gave without it
 const pattern = (namespace) => (namespace ? `${namespace.replace(/[\\*?[\]]/g, '\\$&')}:*` : undefined);
 
 class KeyvZgrid extends EventEmitter {
+  #isKeyv6 = false;
+
   //  url: as for connect, or a Grid
   constructor(url, { map = 'keyv', ...options } = {}) {
     super();
@@ -24,15 +26,25 @@ class KeyvZgrid extends EventEmitter {
     this.namespace = undefined; // Keyv sets it
   }
 
-  //  With useKeyPrefix: false, Keyv leaves it to the store to keep namespaces apart.
+  //  Keyv does not tell a store its version, but only Keyv 6 and later ask for this property.
+  get capabilities() {
+    this.#isKeyv6 = true;
+    return undefined;
+  }
+
+  //  With useKeyPrefix: false, and always from version 6 on, Keyv leaves it to the store to keep namespaces apart.
   nameOf(key) {
     return !this.namespace || key.startsWith(`${this.namespace}:`) ? key : `${this.namespace}:${BARE}${key}`;
   }
 
   //  Release 0.2 stored such keys without their namespace, so those entries are still read, and removed by writes.
+  //  With Keyv 6 they would belong to another cache, because its default is to have no namespace.
+  #hasOldName(key) {
+    return !this.#isKeyv6 && this.nameOf(key) !== key;
+  }
+
   async get(key) {
-    const name = this.nameOf(key);
-    return await this.map.get(name) ?? (name === key ? undefined : this.map.get(key));
+    return await this.map.get(this.nameOf(key)) ?? (this.#hasOldName(key) ? this.map.get(key) : undefined);
   }
 
   getMany(keys) {
@@ -41,9 +53,8 @@ class KeyvZgrid extends EventEmitter {
 
   //  ttl: milliseconds; without it, and with 0, the entry stays
   async set(key, value, ttl) {
-    const name = this.nameOf(key);
-    await this.map.set(name, value, ttl ? { ttl: Math.max(ttl, 1) / 1000 } : undefined);
-    if (name !== key) await this.map.delete(key);
+    await this.map.set(this.nameOf(key), value, ttl ? { ttl: Math.max(ttl, 1) / 1000 } : undefined);
+    if (this.#hasOldName(key)) await this.map.delete(key);
     return true;
   }
 
@@ -52,8 +63,7 @@ class KeyvZgrid extends EventEmitter {
   }
 
   async has(key) {
-    const name = this.nameOf(key);
-    return await this.map.has(name) || (name !== key && this.map.has(key));
+    return await this.map.has(this.nameOf(key)) || (this.#hasOldName(key) && this.map.has(key));
   }
 
   hasMany(keys) {
@@ -61,12 +71,17 @@ class KeyvZgrid extends EventEmitter {
   }
 
   delete(key) {
-    return this.deleteMany([key]);
+    return this.#deleteAny([key]);
   }
 
-  //  true if there was one of them
+  //  Keyv 6 expects a result for each key, and earlier versions expect true if there was one of them.
   async deleteMany(keys) {
-    return await this.map.deleteMany(keys.flatMap((key) => [this.nameOf(key), key])) > 0;
+    return this.#isKeyv6 ? Promise.all(keys.map((key) => this.delete(key))) : this.#deleteAny(keys);
+  }
+
+  async #deleteAny(keys) {
+    const names = keys.flatMap((key) => (this.#hasOldName(key) ? [this.nameOf(key), key] : [this.nameOf(key)]));
+    return await this.map.deleteMany(names) > 0;
   }
 
   //  Of this namespace; without one the whole map

@@ -46,7 +46,18 @@ async function checkBareKeys(Keyv, map) {
   assert.deepEqual(found, [['a:b', null]]);
   await one.clear();
   assert.deepEqual([await one.has('a:b'), await other.get('a:b')], [false, 2]);
+  if (Keyv !== Keyv5) return;
   await grid.map(map, { codec: 'text' }).set('from 0.2', '{"value":3}');
   assert.deepEqual([await one.get('from 0.2'), await one.delete('from 0.2'), await one.has('from 0.2')], [3, true, false]);
 }
+
+it('leaves a cache without a namespace alone with Keyv 6', async () => {
+  const [plain, named] = [undefined, 'named'].map((namespace) => (
+    new Keyv6({ store: new KeyvZgrid(grid, { map: 'shared' }), namespace })));
+  await plain.set('key', 1);
+  assert.deepEqual([await named.get('key'), await named.has('key')], [undefined, false]);
+  await named.set('key', 2);
+  assert.deepEqual(await named.deleteMany(['key', 'missing']), [true, false]);
+  assert.equal(await plain.get('key'), 1);
+});
 after(() => grid.close());
