@@ -39,8 +39,7 @@ look_java ()
 
 look_node ()
 {
-    PATH=$packages/.bin:$PATH
-    has_node && [ -x "$packages/.bin/eslint" ] && command -v tsc && cd clients/node || return 77
+    has_node && [ -x "$packages/.bin/eslint" ] && cd clients/node || return 77
     "$packages/.bin/eslint" -c eslint.config.js . \
         && "$packages/.bin/eslint" -c eslint.config.js --stdin --stdin-filename worker.mjs \
             < ../../examples/registry/worker.mjs \
