@@ -62,7 +62,7 @@ libzgrid_core_la_SOURCES += \
     src/core/data/partition/log_entry.c src/core/data/partition/oplog.c src/core/data/partition/outcome.c \
     src/core/data/partition/follower_state.c \
     src/core/data/partition/pending_replies.c src/core/data/partition/replica_state.c src/core/data/partition/session_id.c \
-    src/core/data/partition/large_results.c \
+    src/core/data/partition/large_results.c src/core/data/partition/result_template.c \
     src/core/data/partition/session_table.c \
     src/core/data/tree/garbage.c src/core/data/tree/pages.c src/core/data/tree/tree_edit.c src/core/data/tree/tree_seek.c \
     src/core/data/watches/history_chunk.c src/core/data/watches/map_history.c src/core/data/watches/recent_changes.c \

@@ -110,23 +110,6 @@ log_entry_keep_result (buf_t *out, size_t begin)
         out->data[begin + LOG_ENTRY_HEAD - 1] |= LOG_ENTRY_WHOLE_RESULT >> 24;
 }
 
-#define S_REFERENCE 0xc1 // MessagePack never uses this byte
-
-bytes_t
-log_entry_refer_to_value (uint64_t version, uint8_t room[LOG_ENTRY_REFERENCE_SIZE])
-{
-    room[0] = S_REFERENCE;
-    memcpy (room + 1, &version, sizeof version);
-    return bytes_of (room, LOG_ENTRY_REFERENCE_SIZE);
-}
-
-uint64_t
-log_entry_referred_version (bytes_t result)
-{
-    bool is_reference = result.size == LOG_ENTRY_REFERENCE_SIZE && result.data[0] == S_REFERENCE;
-    return is_reference ? bytes_load8 (result.data + 1) : 0;
-}
-
 void
 log_entry_end (buf_t *out, size_t begin)
 {

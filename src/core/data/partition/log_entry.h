@@ -15,8 +15,7 @@
 //  The value of a PATCH is the version that it applies to (u64), followed by splices (data/tree/pages.h). If
 //  an earlier change in the same log entry made that version, it is 0 and a checksum of the old value (u64)
 //  follows. LOG_ENTRY_WHOLE_RESULT is added to `session at` if the result must be kept whatever its size.
-//  From format level 7, such a result may be a reference instead: the byte 0xc1 and a version (u64). It
-//  stands for an OK reply with the value of that version, which the entry replaces or removes.
+//  From format level 7, such a result may be a template (result_template.h).
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef LOG_ENTRY_H_INCLUDED
 #define LOG_ENTRY_H_INCLUDED
@@ -46,7 +45,6 @@ typedef enum {
 
 #define LOG_ENTRY_WATCHED 0x80u
 #define LOG_ENTRY_WHOLE_RESULT 0x80000000u
-#define LOG_ENTRY_REFERENCE_SIZE 9
 
 //  True if `left` is the TTL that the key has afterwards.
 static inline bool
@@ -145,12 +143,6 @@ log_entry_session (buf_t *out, size_t begin, const request_key_t *request, bytes
 //  Sets LOG_ENTRY_WHOLE_RESULT, after log_entry_session.
 void
 log_entry_keep_result (buf_t *out, size_t begin);
-//  Encodes a result that refers to the old value with this version.
-bytes_t
-log_entry_refer_to_value (uint64_t version, uint8_t room[LOG_ENTRY_REFERENCE_SIZE]);
-//  Returns the version that a result refers to, or 0 if it is an ordinary one.
-uint64_t
-log_entry_referred_version (bytes_t result);
 void
 log_entry_end (buf_t *out, size_t begin);
 

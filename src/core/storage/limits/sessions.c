@@ -113,7 +113,9 @@ sessions_admit_result (const op_context_t *call)
 bool
 sessions_shed_results (storage_t *self, uint64_t now)
 {
-    if (self->large_results.sheddable <= sooner (metadata_uncounted_results (self), S_BACKLOG_MAX))
+    //  The first sum is cheap, but still includes what BYE has freed.
+    uint64_t allowed = sooner (metadata_uncounted_results (self), S_BACKLOG_MAX);
+    if (self->large_results.sheddable <= allowed || metadata_measure (self).results <= allowed)
         return false;
     if (now >= self->limits->shed_results_at) {
         large_results_shed (&self->large_results, now);

@@ -17,6 +17,7 @@
 #include "storage/gate/claims.h"
 #include "storage/commit/intents.h"
 #include "storage/commit/write_set.h"
+#include "storage/writes/logged_result.h"
 #include "protocol/op_options.h"
 #include "protocol/slot.h"
 #include "operations.h"
@@ -435,12 +436,6 @@ s_abort (s_exec_t *self, unsigned op, bytes_t encoded)
     return true;
 }
 
-static bool
-s_may_overwrite (unsigned op)
-{
-    return op_info (op)->writes && !op_has_trait (op, TRAIT_EXPIRES) && op != OP_PERSIST;
-}
-
 static void
 s_run_record (const s_exec_t *self, const request_t *request, buf_t *replies)
 {
@@ -451,11 +446,14 @@ s_run_record (const s_exec_t *self, const request_t *request, buf_t *replies)
     (void) s_decode_options (request, &call->options, &why); // Was checked before
     call->out = replies;
     call_turn_to (call, request);
-    call->has_overwritten |= call->place.entry && s_may_overwrite (request->op);
+    bool existed = call->place.entry != NULL;
     if (replies->size > accepted_replies_max (call->storage))
         s_refuse_long_replies (call);
     else
         call_dispatch (call, self->handlers[request->op]);
+    //  A TTL in the past removes the entry too.
+    if (existed && !call->has_overwritten)
+        call->has_overwritten = logged_result_may_overwrite (request->op) || call->change == CHANGE_REMOVE;
     if (call->options.unknown || call->options.ignored)
         op_options_report (request, &call->options, replies, start);
     call->out = out;

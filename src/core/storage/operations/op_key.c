@@ -231,7 +231,6 @@ s_conditions (const op_context_t *call)
 static bool
 s_reserve_old_value (op_context_t *call)
 {
-    call->old_version = entry_version (call->place.entry);
     return call->grouped || call_reserve_result (call, entry_value (call->place.entry).size + S_REPLY_HEAD)
            || call_refuse_no_memory (call);
 }

@@ -3,6 +3,7 @@
 #include "base/string_patch.h"
 #include "data/backup_files/snapshot_chunk.h"
 #include "data/partition/intent.h"
+#include "data/partition/result_template.h"
 #include "protocol/companion_name.h"
 #include "data/tree/pages.h"
 #include "storage/limits/sessions.h"
@@ -304,43 +305,37 @@ s_record_request (storage_t *self, partition_t *part, const log_entry_t *entry, 
     return dedup_record_whole (&part->sessions, &entry->request, seq, entry->result);
 }
 
-//  Returns the stored entry with this version that the log entry is about to change, or NULL.
-static const entry_t *
-s_find_old_value (storage_t *self, const partition_t *part, log_entry_t entry, uint64_t version)
+typedef struct {
+    storage_t *storage;
+    uint32_t local;
+} s_replica_t;
+
+static bytes_t
+s_stored_value (void *arg, bytes_t name, bytes_t key)
 {
-    change_t change;
-    while (log_entry_next (&entry, &change)) {
-        if ((change.kind != CHANGE_PUT && change.kind != CHANGE_REMOVE) || is_companion (change.map))
-            continue;
-        map_t *map = map_find (self, change.map);
-        store_t *store = map ? map_store (map, s_local (self, part)) : NULL;
-        const entry_t *old = store
-                                 ? store_find (store, hash_key (&self->secret, change.key), change.key).entry
+    const s_replica_t *replica = arg;
+    map_t *map = map_find (replica->storage, name);
+    store_t *store = map ? map_store (map, replica->local) : NULL;
+    const entry_t *entry = store ? store_find (store, hash_key (&replica->storage->secret, key), key).entry
                                  : NULL;
-        return old && entry_version (old) == version ? old : NULL;
-    }
-    return NULL;
+    return entry ? entry_value (entry) : bytes_of (NULL, 0);
 }
 
-//  Records a result that refers to an old value, while this replica still has it. If the log is replayed over
-//  a snapshot that lacks the value, the request is left without a result. Returns false if out of memory.
+//  Records a result that refers to old values, while this replica still has them. If the log is replayed over
+//  a snapshot that lacks one, the request is left without a result. Returns false if out of memory.
 static bool
 s_resolve_result (storage_t *self, partition_t *part, log_entry_t *entry, uint64_t seq, uint64_t now)
 {
-    uint64_t version = log_entry_referred_version (entry->result);
-    if (!version)
+    if (!result_is_template (entry->result))
         return true;
+    buf_t result = BUF_INIT;
+    bool is_whole = result_template_expand (entry->result, s_stored_value,
+                                            &(s_replica_t) { self, s_local (self, part) }, &result);
+    entry->result = buf_bytes (&result);
+    bool is_done = !is_whole || (!result.failed && s_record_request (self, part, entry, seq, now));
     entry->result = bytes_of (NULL, 0);
-    const entry_t *old = s_find_old_value (self, part, *entry, version);
-    if (!old)
-        return true;
-    buf_t reply = BUF_INIT;
-    wire_reply (&reply, entry->request.id, ZGRID_OK, value_bytes (entry_value (old)), seq, NULL);
-    log_entry_t resolved = *entry;
-    resolved.result = buf_bytes (&reply);
-    bool is_recorded = !reply.failed && s_record_request (self, part, &resolved, seq, now);
-    buf_clear (&reply);
-    return is_recorded;
+    buf_clear (&result);
+    return is_done;
 }
 
 bool

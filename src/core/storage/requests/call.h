@@ -55,7 +55,6 @@ typedef struct op_context {
     size_t entry_at;        // Offset of the entry in the log
     size_t result_room;     // Space reserved for the result in the entry
     request_key_t request_key;
-    uint64_t old_version;       // Of the value in the reply, if the request has replaced or removed it
     intent_conflict_t conflict; // What a request that waits at the gate is waiting for
     void (*const *handlers) (struct op_context *call); // For RUN: those of op.def, by operation
 } op_context_t;

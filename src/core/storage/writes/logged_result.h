@@ -8,8 +8,15 @@
 
 #include "storage/requests/call.h"
 
-//  Returns the result itself, or a substitute that may be stored in `room`.
-bytes_t
-logged_result_choose (const op_context_t *call, bytes_t result, uint8_t room[SESSION_RESULT_INLINE]);
+#define LOGGED_RESULT_OVERHEAD 8 // The log takes at most this many bytes more than the result has
+
+//  Adds the session's part to the call's open log entry, for a result that is large but holds no popped
+//  element. The entry must have room for the result itself.
+void
+logged_result_add (op_context_t *call, bytes_t result);
+
+//  True if the operation writes anything other than a TTL.
+bool
+logged_result_may_overwrite (unsigned op);
 
 #endif

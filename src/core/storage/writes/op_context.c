@@ -588,7 +588,7 @@ s_record (op_context_t *call)
     bytes_t result = bytes_of (call->out->data + call->out_at, call->out->size - call->out_at);
     buf_t *log = oplog_bytes (&part->log);
     bool whole = result.size > SESSION_RESULT_INLINE && call_keeps_whole_result (call)
-                 && call_can_log_result (call, result.size);
+                 && call_can_log_result (call, result.size + LOGGED_RESULT_OVERHEAD);
     bool fits = (whole || result.size <= SESSION_RESULT_MAX) && !call->forgets_result;
     if ((call->grouped || whole) && call->open && fits
         && oplog_extend (&part->log, LOG_ENTRY_SESSION_HEAD + result.size))
@@ -600,9 +600,10 @@ s_record (op_context_t *call)
         && (!call->open || oplog_extend (&part->log, LOG_ENTRY_SESSION_HEAD + sizeof room)))
         result = dedup_status_only (call->request->id, call->status, room);
     if (call->open) {
-        log_entry_session (log, call->entry_at, &call->request_key,
-                           result.size > SESSION_RESULT_MAX ? logged_result_choose (call, result, room)
-                                                            : result);
+        if (result.size > SESSION_RESULT_MAX && !call->keeps_result)
+            logged_result_add (call, result);
+        else
+            log_entry_session (log, call->entry_at, &call->request_key, result);
         if (whole)
             log_entry_keep_result (log, call->entry_at);
         s_close (call);

@@ -110,17 +110,20 @@ s_tick_after (uint64_t ms)
         storage_tick (s_copies.storage[member], s_copies.now);
 }
 
-TEST_LOOP (a_removed_value_is_dropped_only_if_it_is_old_and_there_are_too_many, 0, 2)
+TEST_LOOP (a_removed_value_is_dropped_only_if_it_is_old_and_there_are_too_many, 0, 3)
 {
     storage_config_t config = rig_config (1, 1);
     copies_open_settled (&s_copies, 2, 2, &config);
     s_remove_large_value ();
-    for (int member = 0; member < 2; member++)
+    //  Pretend that there are more. In the second case, their sessions have ended and freed them.
+    for (int member = 0; member < 2; member++) {
         s_copies.storage[member]->large_results.sheddable += (uint64_t) _i << 30;
+        s_copies.storage[member]->partitions->sessions.recent_table->result_bytes += _i == 2 ? 1U << 30 : 0;
+    }
     s_tick_after (SESSIONS_OLD_VALUE_MS - 1000);
     ck_assert (s_holds_value (0) && s_holds_value (1));
     s_tick_after (3000);
-    ck_assert (s_holds_value (0) == !_i && s_holds_value (1) == !_i);
+    ck_assert (s_holds_value (0) == (_i < 2) && s_holds_value (1) == (_i < 2));
 }
 
 static bool
@@ -168,19 +171,37 @@ TEST (a_failed_condition_logs_only_its_status)
     ck_assert_uint_gt (sessions->recent->done[sessions->recent->first].size, 0);
 }
 
-TEST_LOOP (a_transaction_logs_a_large_reply_only_if_it_overwrites_a_value, 0, 2)
+static const struct {
+    op_t first, second;
+    int64_t seconds; // For EXPIRE
+    bool is_logged, is_copied;
+} s_transactions[] = {
+    { OP_GET, OP_EXPIRE, 100, false, false }, { OP_GET, OP_EXPIRE, 0, false, true },
+    { OP_GET, OP_DEL, 0, false, true },       { OP_EXPIRE, OP_GETDEL, 100, false, true },
+    { OP_APPEND, OP_GETDEL, 0, true, true }, // No replica has seen that value
+};
+
+TEST_LOOP (replicas_get_the_values_that_a_transaction_removes, 0,
+           sizeof s_transactions / sizeof s_transactions[0])
 {
     buf_t records = BUF_INIT;
     bytes_t key = bytes_str ("k");
-    value_t seconds = value_int (100);
     wire_add_array (&records, 2);
     wire_add_array (&records, 0);
     wire_add_array (&records, 2);
-    wire_request (&records, 1, OP_GET, bytes_str ("map"), &key, NULL, NULL);
-    wire_request (&records, 2, _i ? OP_DEL : OP_EXPIRE, bytes_str ("map"), &key, _i ? NULL : &seconds, NULL);
+    for (uint64_t id = 1; id <= 2; id++) {
+        op_t op = id == 1 ? s_transactions[_i].first : s_transactions[_i].second;
+        value_t value = op == OP_EXPIRE   ? value_int (s_transactions[_i].seconds)
+                        : op == OP_APPEND ? value_bytes (key)
+                                          : value_nil ();
+        wire_request (&records, id, op, bytes_str ("map"), &key, &value, NULL);
+    }
     s_ask_about_large_value ((copies_ask_t) { .op = OP_EXEC, .tree = buf_bytes (&records) }, false,
                              HALT_NONE);
-    ck_assert_int_eq (s_logs_value (), _i);
+    ck_assert_int_eq (s_logs_value (), s_transactions[_i].is_logged);
+    copies_run (&s_copies, 100);
+    ck_assert_int_eq (s_holds_value (1), s_transactions[_i].is_copied);
+    ck_assert_int_eq (s_copies.storage[1]->large_results.sheddable > 0, s_transactions[_i].is_copied);
     buf_clear (&records);
 }
 
