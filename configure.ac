@@ -24,6 +24,9 @@ int supported;
 ]])], [AC_MSG_RESULT([yes])], [AC_MSG_RESULT([no])
   AC_MSG_ERROR([zgrid needs a 64-bit, little-endian processor; build it for x86-64 or ARM64])])
 AM_PROG_AR
+#  Not every linker writes RUNPATH by default. Without it, libtool relinks each program when it is first run
+#  from the build directory, and `zgrid demo` starts a zgridd that cannot find its library.
+LDFLAGS="-Wl,--enable-new-dtags $LDFLAGS"
 LT_INIT
 AC_CHECK_TOOL([OBJCOPY], [objcopy])
 AS_IF([test -z "$OBJCOPY" && test "$enable_static" != no],
