@@ -231,6 +231,10 @@ s_on_close (void *arg)
     TRACE (self->side->history.sim, "redis: connection %u closes", self->connection);
     if (self->socket.index == S_AUDITOR)
         self->side->audit_tick = 0;
+    redis_history_t *history = &self->side->history;
+    for (redis_call_t *call = history->calls; call < history->calls + history->calls_count; call++)
+        if (call->connection == self->connection && !call->answered)
+            call->abandoned_us = history->sim->now;
     self->pending = 0;
     buf_clear (&self->input);
 }

@@ -65,6 +65,7 @@ typedef struct {
     uint32_t heard_on[REDIS_SUBSCRIBERS];       // The connections on which it did
     bool is_late[REDIS_SUBSCRIBERS]; // Its member or that of the subscriber had a fault in the meantime
     uint64_t sent_us, answered_us, resumed_us; // `resumed_us` is the end of its member's last pause
+    uint64_t abandoned_us; // When its connection closed, if it had no answer by then
 } redis_call_t;
 
 typedef struct {

@@ -369,8 +369,9 @@ s_window_opens_at (const redis_history_t *self, const redis_call_t *call)
 {
     uint64_t records = 0, opens_at = 0, deadline = self->sim->plan.gateway_deadline * 1000;
     for (const redis_call_t *earlier = self->calls; earlier < call; earlier++) {
-        bool was_open = earlier->answered ? earlier->answered > call->sent
-                                          : earlier->sent_us + deadline > call->sent_us;
+        //  A call that was still waiting when its connection closed may only then have entered the window.
+        uint64_t since = earlier->abandoned_us ? earlier->abandoned_us : earlier->sent_us;
+        bool was_open = earlier->answered ? earlier->answered > call->sent : since + deadline > call->sent_us;
         if (earlier->slot != call->slot || !was_open)
             continue;
         records += earlier->count;
