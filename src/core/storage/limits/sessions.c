@@ -114,7 +114,7 @@ bool
 sessions_shed_results (storage_t *self, uint64_t now)
 {
     //  The first sum is cheap, but still includes what BYE has freed.
-    uint64_t allowed = sooner (metadata_uncounted_results (self), S_BACKLOG_MAX);
+    uint64_t allowed = sooner (metadata_uncounted_results (self), SESSIONS_BACKLOG_MIN);
     if (self->large_results.sheddable <= allowed || metadata_measure (self).results <= allowed)
         return false;
     if (now >= self->limits->shed_results_at) {
