@@ -422,7 +422,7 @@ typedef struct {
 } s_place_t;
 
 static s_place_t
-s_locate (dedup_t *self, const uint8_t session[SESSION_SIZE], uint64_t id)
+s_locate (const dedup_t *self, const uint8_t session[SESSION_SIZE], uint64_t id)
 {
     s_place_t place = { .table = s_find_table (self, dedup_era (session)) };
     if (!place.table || !(place.session = session_table_find (place.table, session)))
@@ -445,6 +445,14 @@ dedup_drop_result (dedup_t *self, const uint8_t session[SESSION_SIZE], uint64_t 
     self->bytes -= place.done->size;
     (void) s_keep_result (place.done, substitute, NULL); // It is stored inline
     s_count_result (place.table, place.session, place.done);
+}
+
+void
+dedup_mark_old_value (dedup_t *self, const request_key_t *request)
+{
+    session_request_t *done = s_locate (self, request->session, request->id).done;
+    if (done)
+        done->is_old_value = true;
 }
 
 size_t
@@ -582,19 +590,21 @@ dedup_merge (dedup_t *self, bytes_t encoded)
 //  ------------------------------------------------------------------------------------------------
 //  Format of the results that were left out: (session 16, id u64, seq u64, size u32, result)…
 
+#define S_OLD_VALUE (UINT64_C (1) << 63) // Added to seq, which has only 63 bits
+
 size_t
 dedup_encode_results (const dedup_t *self, const request_key_t *requests, size_t count, size_t most,
                       buf_t *out)
 {
     size_t begin = out->size, at = 0;
     for (; at < count && !out->failed; at++) {
-        request_done_t done;
-        if (dedup_find (self, &requests[at], &done) != REQUEST_KNOWN)
+        const session_request_t *done = s_locate (self, requests[at].session, requests[at].id).done;
+        if (!done)
             continue;
-        if (out->size > begin && out->size - begin + done.result.size > most)
+        if (out->size > begin && out->size - begin + done->size > most)
             break;
         buf_add (out, requests[at].session, SESSION_SIZE);
-        s_encode_request (requests[at].id, done.seq, done.result, out);
+        s_encode_request (done->id, done->seq | (done->is_old_value ? S_OLD_VALUE : 0), s_result (done), out);
     }
     return at;
 }
@@ -619,27 +629,31 @@ dedup_results_are_sound (bytes_t encoded)
 
 //  Returns false if out of memory.
 static bool
-s_add_result (dedup_t *self, const request_key_t *request, s_outcome_t done)
+s_add_result (dedup_t *self, request_key_t *request, s_outcome_t done, dedup_added_fn *added, void *arg)
 {
     const s_place_t place = s_locate (self, request->session, request->id);
     session_request_t *known = place.done;
-    if (!known || known->seq != done.seq || known->size
+    if (!known || known->seq != (done.seq & ~S_OLD_VALUE) || known->size
         || place.session->results + done.result.size > SESSION_TOTAL_MAX)
         return true;
     if (!s_keep_result (known, done.result, NULL))
         return false;
     s_count_result (place.table, place.session, known);
     self->bytes += known->size > SESSION_RESULT_INLINE ? known->size : 0;
+    known->is_old_value = done.seq & S_OLD_VALUE;
+    request->ack = place.session->ack;
+    if (added)
+        added (arg, request, known->size, known->is_old_value);
     return true;
 }
 
 bool
-dedup_merge_results (dedup_t *self, bytes_t encoded)
+dedup_merge_results (dedup_t *self, bytes_t encoded, dedup_added_fn *added, void *arg)
 {
     request_key_t request;
     s_outcome_t done;
     while (s_decode_result (&encoded, &request, &done))
-        if (!s_add_result (self, &request, done))
+        if (!s_add_result (self, &request, done, added, arg))
             return false;
     return true;
 }

@@ -121,6 +121,10 @@ dedup_status_only (uint64_t id, unsigned status, uint8_t room[SESSION_RESULT_INL
 void
 dedup_drop_result (dedup_t *self, const uint8_t session[SESSION_SIZE], uint64_t id);
 
+//  Notes that a stored result holds no popped element, so that snapshots can pass that on.
+void
+dedup_mark_old_value (dedup_t *self, const request_key_t *request);
+
 //  The part of `bytes` that results take, apart from those that are stored inline.
 size_t
 dedup_result_bytes (const dedup_t *self);
@@ -184,9 +188,11 @@ bool
 dedup_results_are_sound (bytes_t encoded);
 
 //  Adds such results to the requests that are known without them, and changes nothing else. So the remains of
-//  a damaged chunk can do no harm. Returns false if out of memory.
+//  a damaged chunk can do no harm. `added`, unless it is NULL, is called for each result that it has stored.
+//  Returns false if out of memory.
+typedef void (dedup_added_fn) (void *arg, const request_key_t *request, size_t size, bool is_old_value);
 bool
-dedup_merge_results (dedup_t *self, bytes_t encoded);
+dedup_merge_results (dedup_t *self, bytes_t encoded, dedup_added_fn *added, void *arg);
 
 //  Equal for equal content.
 uint64_t

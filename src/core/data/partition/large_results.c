@@ -83,6 +83,8 @@ large_results_add (large_results_t *self, dedup_t *sessions, const request_key_t
     *result = (s_result_t) { .sessions = sessions, .id = request->id, .size = size, .shed_at = shed_at };
     TAILQ_INSERT_TAIL (&session->results, result, place);
     session->bytes += size;
+    if (shed_at)
+        dedup_mark_old_value (sessions, request);
     self->sheddable += shed_at ? size : 0;
     if (request->ack > session->ack)
         session->ack = request->ack;

@@ -24,10 +24,11 @@ large_results_is_empty (const large_results_t *self)
     return self->by_session.count == 0;
 }
 
-//  Notes a result that is about to be recorded whole in `sessions`, which must outlive this structure. It is
-//  ignored if it is within the usual limits, or if its request has no ack. Without memory it is ignored too,
-//  and stays until its own partition sees the ack. From `shed_at` on, unless that is 0, large_results_shed
-//  may drop it.
+//  Notes a result that has been recorded whole in `sessions`, which must outlive this structure. From
+//  `shed_at` on, unless that is 0, large_results_shed may drop it.
+//
+//  It is ignored if its request has no ack, if the session has room for another one within the usual limits,
+//  or if memory runs out. It then stays until its own partition sees the ack.
 void
 large_results_add (large_results_t *self, dedup_t *sessions, const request_key_t *request, size_t size,
                    uint64_t shed_at);

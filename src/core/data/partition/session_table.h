@@ -16,6 +16,7 @@ typedef struct {
     uint64_t id;
     uint64_t seq;
     uint32_t size; // Of the result, or 0 if it is not stored
+    bool is_old_value; // See dedup_mark_old_value
     union {
         uint8_t bytes[SESSION_RESULT_INLINE];
         uint8_t *block;

@@ -30,7 +30,7 @@ sessions_note_ack (storage_t *self, const request_key_t *request)
 //  values are dropped after this time, which is far beyond a failover. Popped elements always stay.
 #define SESSIONS_OLD_VALUE_MS 30000
 
-//  To be called before a result is recorded whole. `now` is 0 if the result may hold a popped element.
+//  To be called after a result has been recorded whole. `now` is 0 if the result may hold a popped element.
 static inline void
 sessions_note_result (storage_t *self, partition_t *part, const request_key_t *request, size_t size,
                       uint64_t now)

@@ -301,8 +301,10 @@ s_record_request (storage_t *self, partition_t *part, const log_entry_t *entry, 
     if (entry->result.size > SESSION_RESULT_SMALL
         && large_results_is_acknowledged (&self->large_results, &entry->request))
         return dedup_record (&part->sessions, &entry->request, seq, bytes_of (NULL, 0));
+    if (!dedup_record_whole (&part->sessions, &entry->request, seq, entry->result))
+        return false;
     sessions_note_result (self, part, &entry->request, entry->result.size, now);
-    return dedup_record_whole (&part->sessions, &entry->request, seq, entry->result);
+    return true;
 }
 
 typedef struct {

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "storage/feeds/range_sums.h"
 #include "data/backup_files/snapshot_chunk.h"
+#include "storage/limits/sessions.h"
 #include "storage/limits/storage_limits.h"
 #include "storage/limits/storage_maps.h"
 #include "storage/commit/log_journal.h"
@@ -588,12 +589,27 @@ s_apply_history (storage_t *self, const partition_t *part, bytes_t chunk, uint64
     return result == HISTORY_CHUNK_READ ? S_TAKEN : result == HISTORY_CHUNK_MALFORMED ? S_BROKEN : S_NO_ROOM;
 }
 
+typedef struct {
+    storage_t *storage;
+    partition_t *part;
+    uint64_t now;
+} s_results_t;
+
+static void
+s_note_result (void *arg, const request_key_t *request, size_t size, bool is_old_value)
+{
+    const s_results_t *results = arg;
+    sessions_note_result (results->storage, results->part, request, size, is_old_value ? results->now : 0);
+}
+
 static s_applied_t
-s_apply_results (partition_t *part, bytes_t results)
+s_apply_results (storage_t *self, partition_t *part, bytes_t results, uint64_t now)
 {
     if (!dedup_results_are_sound (results))
         return S_BROKEN;
-    return dedup_merge_results (&part->sessions, results) ? S_TAKEN : S_NO_ROOM;
+    return dedup_merge_results (&part->sessions, results, s_note_result, &(s_results_t) { self, part, now })
+               ? S_TAKEN
+               : S_NO_ROOM;
 }
 
 //  Collects data split over several chunks, and applies it when complete.
@@ -616,7 +632,7 @@ s_apply_large (storage_t *self, partition_t *part, uint64_t flags, bytes_t entri
     //  The TTLs count from the first chunk, because the rest can take many seconds over a long link.
     bytes_t whole = buf_bytes (large);
     s_applied_t applied = flags & CHUNK_HISTORY              ? s_apply_history (self, part, whole, now)
-                          : flags & CHUNK_SESSIONS           ? s_apply_results (part, whole)
+                          : flags & CHUNK_SESSIONS           ? s_apply_results (self, part, whole, now)
                           : !snapshot_chunk_is_sound (whole) ? S_BROKEN
                           : s_apply_entries (self, part, whole, receiver->large_at) ? S_TAKEN
                                                                                     : S_NO_ROOM;

@@ -5,6 +5,7 @@
 #include "data/partition/log_entry.h"
 #include "data/partition/result_template.h"
 #include "protocol/status.h"
+#include "storage/feeds/snapshot_reader.h"
 
 #define S_VALUE_MIN 1024 // Smaller values are not worth a lookup on each replica
 
@@ -67,6 +68,16 @@ s_refer_in_exec (s_template_t *self, const request_t *exec, const reply_t *reply
             s_refer (self, &record, &inner);
 }
 
+//  A snapshot leaves out the entries that change while it runs, but its sessions come later and bring their
+//  results along. Once they have been read, the log can still overtake the last entries on their way.
+static bool
+s_learner_may_miss (const partition_t *part)
+{
+    const snapshot_reader_t *reader = part->primary.snapshot;
+    return reader
+           && (reader->stage == SNAPSHOT_READER_AT_SESSIONS || reader->stage == SNAPSHOT_READER_AT_LAST);
+}
+
 //  A template without references still tells the replicas that the result holds no popped element.
 static void
 s_encode (const op_context_t *call, s_template_t *self)
@@ -74,9 +85,8 @@ s_encode (const op_context_t *call, s_template_t *self)
     mp_reader_t reader = mp_of (self->rest);
     reply_t reply;
     result_template_begin (&self->encoded);
-    //  A snapshot leaves out the entries that change while it runs, so its reader may lack the old values. But
-    //  on a full disk, a few of them would use up the reserve that all deletions depend on.
-    bool may_refer = !replica_snapshot_running (call->partition) || call->storage->logs.halt == HALT_FULL;
+    //  On a full disk, a few old values would use up the reserve that all deletions depend on.
+    bool may_refer = !s_learner_may_miss (call->partition) || call->storage->logs.halt == HALT_FULL;
     if (may_refer && wire_next_reply (&reader, &reply) == WIRE_RECORD) {
         if (call->request->op == OP_EXEC && reply.value.kind == VALUE_TREE)
             s_refer_in_exec (self, call->request, &reply);

@@ -608,11 +608,11 @@ s_record (op_context_t *call)
             log_entry_keep_result (log, call->entry_at);
         s_close (call);
     }
+    dedup_record_with_spare (&part->sessions, &call->request_key, part->sequence, result, whole,
+                             &call->storage->spare_result);
     if (whole)
         sessions_note_result (call->storage, part, &call->request_key, result.size,
                               call->keeps_result ? 0 : call->moment.now);
-    dedup_record_with_spare (&part->sessions, &call->request_key, part->sequence, result, whole,
-                             &call->storage->spare_result);
 }
 
 //  Replication 6, confirm: such a read writes a log entry and is answered when every copy has accepted it,

@@ -153,11 +153,11 @@ TEST (omitted_results_only_complete_their_own_requests)
     ck_assert (dedup_merge (&other, buf_bytes (&sessions)));
     size_t bytes = other.bytes;
     for (size_t lost = 1; lost < results.size; lost += lost < 100 ? 1 : 97)
-        ck_assert (dedup_merge_results (&other, bytes_after (buf_bytes (&results), lost)));
+        ck_assert (dedup_merge_results (&other, bytes_after (buf_bytes (&results), lost), NULL, NULL));
     ck_assert (other.bytes == bytes && dedup_digest (&other) == dedup_digest (&one));
     ck_assert (!dedup_results_are_sound (bytes_of (results.data, results.size - 1)));
     for (int round = 0; round < 2; round++) {
-        ck_assert (dedup_merge_results (&other, buf_bytes (&results)));
+        ck_assert (dedup_merge_results (&other, buf_bytes (&results), NULL, NULL));
         ck_assert_uint_eq (other.bytes, bytes + sizeof element);
     }
     ck_assert_int_eq (dedup_find (&other, &key, &done), REQUEST_KNOWN);

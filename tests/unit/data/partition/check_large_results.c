@@ -24,8 +24,8 @@ s_key (unsigned session, uint64_t id, uint64_t ack)
 static void
 s_record (unsigned partition, request_key_t key, size_t size)
 {
-    large_results_add (&s_large, &s_partitions[partition], &key, size, 0);
     ck_assert (dedup_record_whole (&s_partitions[partition], &key, key.id, bytes_of (s_bytes, size)));
+    large_results_add (&s_large, &s_partitions[partition], &key, size, 0);
 }
 
 static void
@@ -112,11 +112,11 @@ TEST (only_results_with_an_ack_and_beyond_the_usual_limits_are_listed)
 {
     s_record (0, s_key (1, 1, 0), S_LARGE);
     uint64_t fitting = SESSION_RESULTS_MAX / SESSION_RESULT_MAX;
-    for (uint64_t id = 1; id <= fitting; id++)
+    for (uint64_t id = 1; id < fitting; id++)
         s_record (1, s_key (2, id, 1), SESSION_RESULT_MAX);
     ck_assert (large_results_is_empty (&s_large));
-    s_record (1, s_key (2, fitting + 1, 1), 1000);
-    ck_assert_uint_eq (s_backlog (2, 100).bytes, 1000);
+    s_record (1, s_key (2, fitting, 1), SESSION_RESULT_MAX);
+    ck_assert_uint_eq (s_backlog (2, 100).bytes, SESSION_RESULT_MAX);
 }
 
 TEST (results_that_their_partitions_have_dropped_are_skipped)
@@ -147,6 +147,32 @@ TEST (only_results_whose_time_has_come_are_shed)
     ck_assert_uint_eq (s_large.sheddable, failure.size);
     ck_assert_uint_eq (dedup_result_bytes (&s_partitions[1]), failure.size);
     buf_clear (&failure);
+}
+
+static void
+s_on_added (void *arg, const request_key_t *request, size_t size, bool is_old_value)
+{
+    large_results_add (&s_large, arg, request, size, is_old_value ? 100 : 0);
+}
+
+TEST (a_snapshot_tells_old_values_from_popped_elements)
+{
+    buf_t sessions = BUF_INIT, omitted = BUF_INIT, results = BUF_INIT;
+    request_key_t old = s_key (1, 2, 1);
+    s_record (0, s_key (1, 1, 1), S_LARGE);
+    ck_assert (dedup_record_whole (&s_partitions[0], &old, 2, bytes_of (s_bytes, S_LARGE)));
+    large_results_add (&s_large, &s_partitions[0], &old, S_LARGE, 1000);
+    dedup_encode (&s_partitions[0], 0, 0, SIZE_MAX, &sessions, &omitted);
+    dedup_encode_results (&s_partitions[0], (request_key_t *) omitted.data, 2, SIZE_MAX, &results);
+    ck_assert (dedup_merge (&s_partitions[1], buf_bytes (&sessions)));
+    ck_assert (dedup_merge_results (&s_partitions[1], buf_bytes (&results), s_on_added, &s_partitions[1]));
+    ck_assert_uint_eq (s_stored (1, 1, 2), S_LARGE);
+    large_results_shed (&s_large, 100);
+    ck_assert_uint_eq (s_stored (1, 1, 1), S_LARGE);
+    ck_assert_uint_eq (s_stored (1, 1, 2), 0);
+    buf_clear (&sessions);
+    buf_clear (&omitted);
+    buf_clear (&results);
 }
 
 TEST (sessions_are_forgotten_with_their_era)

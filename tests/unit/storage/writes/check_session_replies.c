@@ -5,6 +5,7 @@
 #include "lib/test.h"
 #include "data/partition/session_table.h"
 #include "protocol/feature.h"
+#include "storage/feeds/snapshot_reader.h"
 #include "storage/limits/sessions.h"
 
 static copies_t s_copies;
@@ -135,24 +136,24 @@ s_logs_value (void)
 
 //  Stores a large value, and sends a request for its key that stays in the primary's log.
 static void
-s_ask_about_large_value (copies_ask_t ask, bool is_checkpointing, halt_t halt)
+s_ask_about_large_value (copies_ask_t ask, bool is_moving, halt_t halt)
 {
     storage_config_t config = rig_config (1, 1);
     copies_open_settled (&s_copies, 2, 2, &config);
     s_put_large_value ();
     partition_t *part = s_copies.storage[0]->partitions;
-    unsigned disk_state = part->disk_state;
-    part->disk_state = is_checkpointing ? DISK_CHECKPOINTING : disk_state;
+    const snapshot_reader_t reader = { .stage = SNAPSHOT_READER_AT_LAST };
+    part->primary.snapshot = is_moving ? &reader : NULL;
     s_copies.storage[0]->logs.halt = halt;
     ask.key = "k";
     ask.session = 1;
     ask.id = ask.ack = 2;
     copies_ask (&s_copies, 0, &ask);
-    part->disk_state = disk_state;
+    part->primary.snapshot = NULL;
     ck_assert (s_holds_value (0));
 }
 
-TEST_LOOP (an_old_value_is_logged_only_during_a_snapshot_on_a_disk_with_room, 0, 3)
+TEST_LOOP (an_old_value_is_logged_only_at_the_end_of_a_move_on_a_disk_with_room, 0, 3)
 {
     s_ask_about_large_value ((copies_ask_t) { .op = OP_GETDEL }, _i > 0, _i == 2 ? HALT_FULL : HALT_NONE);
     ck_assert_int_eq (s_logs_value (), _i == 1);
