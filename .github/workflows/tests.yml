@@ -84,9 +84,9 @@ jobs:
       - name: Install Maven
         env:
           VERSION: 3.10.3
-          RELEASES: https://repo.maven.apache.org/maven2/org/apache/maven/apache-maven
+          RELEASES: https://archive.apache.org/dist/maven/maven-3
         run: |
-          curl -fsSL -o /opt/maven.tar.gz "$RELEASES/$VERSION/apache-maven-$VERSION-bin.tar.gz"
+          curl -fsSL -o /opt/maven.tar.gz "$RELEASES/$VERSION/binaries/apache-maven-$VERSION-bin.tar.gz"
           tar -xzf /opt/maven.tar.gz -C /opt
           echo "/opt/apache-maven-$VERSION/bin" >> "$GITHUB_PATH"
       - uses: mamba-org/setup-micromamba@v3
@@ -94,19 +94,19 @@ jobs:
           init-shell: none
           generate-run-shell: false
       # These come from conda-forge, because actions/setup-python has builds only for Ubuntu. Only the commands
-      # go on the path, and GCC uses Debian's headers and libraries instead of its own.
+      # are added to the path, and GCC uses Debian's headers and libraries.
       - name: Install Python, CMake and GCC
         run: |
           python=$(cat .python-version)
           micromamba create --yes --prefix /opt/tools --override-channels --channel conda-forge \
             "python=$python" cmake=4.4
-          micromamba create --yes --prefix /opt/gcc --override-channels --channel conda-forge \
+          micromamba create --yes --prefix /opt/compiler --override-channels --channel conda-forge \
             gcc_impl_linux-64=16 gxx_impl_linux-64=16
           ln -s "/opt/tools/bin/python$python" /opt/tools/bin/cmake /usr/local/bin
           arch=x86_64-linux-gnu
           flags="--sysroot=/ -B/usr/lib/$arch -idirafter /usr/include/$arch -Wl,-rpath-link,/usr/lib/$arch"
           for name in gcc g++; do
-            printf '#!/bin/sh\nexec /opt/gcc/bin/x86_64-conda-linux-gnu-%s %s "$@"\n' "$name" "$flags" \
+            printf '#!/bin/sh\nexec /opt/compiler/bin/x86_64-conda-linux-gnu-%s %s "$@"\n' "$name" "$flags" \
               > "/usr/local/bin/$name"
             chmod +x "/usr/local/bin/$name"
           done

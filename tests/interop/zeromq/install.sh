@@ -1,5 +1,5 @@
 #!/bin/sh
-#  install.sh FOLDER: installs zeromq.js, go-zeromq and JeroMQ into FOLDER, if their languages are recent
+#  install.sh DIRECTORY: installs zeromq.js, go-zeromq and JeroMQ there, if their languages are recent
 #  enough. Nothing is downloaded twice. It also builds the example clients in C++ and Rust, if Debian's
 #  packages of their libraries are installed.
 #  SPDX-License-Identifier: MPL-2.0

@@ -1,6 +1,6 @@
 #!/bin/sh
-#  install.sh FOLDER [SOURCE]: the clients that package-lock.json names, the one here or in SOURCE, into
-#  FOLDER/node_modules. Nothing is fetched if they are there, or if Node.js is too old.
+#  install.sh DIRECTORY [SOURCE]: the clients that package-lock.json names, the one here or in SOURCE, into
+#  DIRECTORY/node_modules. Nothing is fetched if they are there, or if Node.js is too old.
 #  SPDX-License-Identifier: MPL-2.0
 set -e
 here=$(cd "$(dirname "$0")" && pwd)
