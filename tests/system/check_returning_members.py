@@ -102,6 +102,13 @@ def restarted_survivor():
             write(site, name, orders, b"paid")
 
 
+def is_within_limit(site, limit):
+    """Other members' writes fill a member's replicas, so it can be above its limit until the next tick. It can also
+    be below the limit only because its replicas have not applied the last writes yet."""
+    held = [node.ask(5, "STATS").value["entries"] for node in site.living]
+    return max(held) <= limit and sum(held) == 2 * int(site.tool("size"))
+
+
 def pause():
     value = os.urandom(10000)
     with SecuredSite(sets={**SETTINGS, "memory.entries": 1000, "memory.policy": "lru"}, profile="lan") as site:
@@ -109,9 +116,7 @@ def pause():
         for batch in range(20):
             write(site, "n1", keys(b"photo%d-" % batch), value)
         site.wait_settled(3)
-        #  A member can be above its limit until the next tick, because other members' writes fill its replicas.
-        wait("every member is within its limit",
-             lambda: all(node.ask(5, "STATS").value["entries"] <= 1000 for node in site.living), 10)
+        wait("every member is within its limit", lambda: is_within_limit(site, 1000), 10)
         entries, received = int(site.tool("size")), total(site, "move_bytes_in")
         check(1000 < entries <= 1500, "the cache is not full: it has %d entries" % entries)
 
