@@ -59,17 +59,25 @@ class Client:
     def attempt(self, number: int, body: bytes, waited: float) -> list[Any]:
         """Sends a request once. Each attempt gets more time, and so does a large message, in case the link is slow."""
         try:
-            self.socket.poll(1000 * (0.25 + waited / 4), zmq.POLLOUT)
+            self.wait(zmq.POLLOUT, 0.25 + waited / 4)
             self.socket.send(body, zmq.DONTWAIT)
         except zmq.Again:
             return [self.TIMEOUT]
         size = len(body)
-        while self.socket.poll(1000 * (0.5 + waited + min(size / 500_000, 15))):
+        while self.wait(zmq.POLLIN, 0.5 + waited + min(size / 500_000, 15)):
             reply = next(msgpack.Unpacker(io.BytesIO(self.socket.recv()[3:])))
             if reply[1] != "LARGE":
                 return list(reply[1:5]) if reply[0] == number else [self.MAYBE]
             size = reply[2]  # The server has announced a large reply.
         return [self.MAYBE]
+
+    def wait(self, event: int, seconds: float) -> bool:
+        """Keeps its own deadline, because a signal can end PyZMQ's poll up to a second early."""
+        deadline = time.monotonic() + seconds
+        while (left := deadline - time.monotonic()) > 0:
+            if self.socket.poll(1000 * left + 1, event):
+                return True
+        return False
 
 
 def main(endpoints: str = "tcp://127.0.0.1:3320", source: str = "") -> None:

@@ -297,6 +297,8 @@ def check_signals(language: str, context: zmq.Context, library: str) -> None:
         with Program(language, "tcp://127.0.0.1:%d" % router.bind_to_random_port("tcp://127.0.0.1"), LD_PRELOAD=library,
                      ASAN_OPTIONS="verify_asan_link_order=0") as program:
             for key in b"first", b"second":  # The first request's time includes the start of the program.
+                #  PyZMQ 27 counts an interrupted poll in whole seconds, which shows only shortly before the next one.
+                time.sleep((0.8 - time.monotonic()) % 1)
                 start = time.monotonic()
                 program.send("INCR map " + key.decode())
                 attempt = server.receive(key)
