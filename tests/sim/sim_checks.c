@@ -164,7 +164,10 @@ s_judge_probes (sim_t *sim)
     bool is_congested = sim->plan.ingredients & WITH (thin) && (sim->plan.limits || sim->plan.allocations);
     bool is_quick = !has_tiny_log && !is_congested && sim->plan.is_punctual
                     && !(sim->faults_on && sim->plan.disks) && !(failed && failed->op == OP_TRANSACT);
-    uint64_t limit = s_state.victim    ? S_FAILOVER
+    //  Behind a tiny log, a transaction can outlast a session of a second or two, and must then start over.
+    bool may_start_over = has_tiny_log && sim->plan.sessions_short && failed && failed->op == OP_TRANSACT;
+    uint64_t limit = may_start_over    ? 2 * S_FAILOVER
+                     : s_state.victim  ? S_FAILOVER
                      : !is_undisturbed ? S_UNNOTICED
                      : is_quick        ? S_WITHOUT_FAULTS
                                        : S_FAILOVER;
