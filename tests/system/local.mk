@@ -204,6 +204,7 @@ CLUSTER_TESTS = tests/system/check_cluster_kill.py tests/system/check_cluster_ki
     tests/system/check_cluster_topics.py tests/system/check_cluster_near.py tests/system/check_cluster_watch.py \
     tests/system/check_cluster_sick.py tests/system/check_backup.py tests/system/check_backup_retention.py \
     tests/system/check_backup_moment.py tests/system/check_backup_collections.py
+CLUSTER_TESTS += tests/system/check_ap_migration.py
 CLUSTER_TESTS += tests/system/check_bank.py
 CLUSTER_TESTS += tests/system/check_blocked_ports.py tests/system/check_blocked_ports_all.py
 CLUSTER_TESTS += tests/system/check_empty_maps.py

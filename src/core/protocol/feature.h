@@ -21,6 +21,7 @@ enum {
     FEATURE_SCAN_VERSIONS = 7,  // SCAN has the option `withversions`
     FEATURE_LARGE_RESULTS = 7,  // Snapshots contain the results that exceed the usual limits of a session
     FEATURE_WHOLE_RESULTS = 7,  // A request with `ack` has its result kept whole, and BYE has `release`
+    FEATURE_AP_LEARNERS = 7,    // A learner answers AP_DIGEST even if it sees no difference
     FEATURE_START_NONCE = 7, // A member's generation keeps the nonce with which it has asked to be listed
 };
 

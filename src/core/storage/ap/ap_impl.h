@@ -21,6 +21,7 @@
 #define AP_BUCKET_BITS 6
 #define AP_DIGESTS_SIZE (AP_BUCKETS * 8)
 #define AP_PUSH_MAX (128u << 10) // Bytes of entries in one repair message
+#define AP_LEARNER_PUSH_MAX (2u << 20) // The same for a learner, if the link carries that as quickly
 #define AP_JOBS_MAX 128          // Concurrent repairs
 #define AP_JOB_WAIT 500          // Milliseconds until an acknowledgement is late
 #define AP_JOB_PATIENCE 60000    // Milliseconds for which a push may wait behind others on a slow link
@@ -46,6 +47,14 @@ typedef struct {
     bytes_t value;
 } ap_record_t;
 
+//  What a primary knows about a learner's copy of a share.
+typedef struct {
+    node_id_t id;
+    uint64_t complete_in, failed_in; // The epochs in which it confirmed the share, and in which a repair failed
+    uint64_t heard_at;
+    uint64_t bytes; // Of the pushes that it has acknowledged
+} learner_state_t;
+
 typedef struct share {
     store_t *store;
     uint64_t live; // Entries that are neither DEAD nor OVER
@@ -56,6 +65,7 @@ typedef struct share {
     struct share *next_destroyed;
     uint64_t digests[AP_BUCKETS];
     bool old; // From a disk that was not written for about the grace period: see ap.c
+    learner_state_t learner;
     //  When this member is no longer a replica
     uint64_t leave_epoch; // Epoch of the row that `done` refers to
     uint64_t leave_request_at;
@@ -83,7 +93,8 @@ typedef struct {
     uint64_t probe;          // The number of the probes that follow that push; 0: none was sent
     uint64_t sent_at, probed_at;
     unsigned tries;
-    bool unproven; // Something was sent that will not be acknowledged
+    size_t size, size_max; // Of the push in flight, and of the next one
+    uint64_t least_delay;  // The quickest acknowledgement so far
     bool has_ignored_digests; // It requests new ones when it ends
 } job_t;
 
@@ -244,7 +255,7 @@ ap_record_t
     record_bury (const ap_t *self, const ap_record_t *present, uint64_t destroyed);
 //  Asks whether the node's limits allow storing it there.
 room_verdict_t
-record_make_room (const ap_t *self, const ap_record_t *record, const lookup_t *place, ap_change_t change,
+record_make_room (const ap_t *self, const share_t *share, const ap_record_t *record, const lookup_t *place, ap_change_t change,
                  uint64_t now);
 typedef enum {
     MERGE_REFUSED, // To be sent again later
@@ -276,6 +287,16 @@ void
     ap_push (ap_t *self, const ap_map_t *map, uint32_t local, ap_writer_t writer);
 uint64_t
     ap_sync_tick (ap_t *self, uint64_t now);
+void
+ap_send_digests (ap_t *self, const ap_map_t *map, uint32_t local, node_id_t to,
+                 const uint64_t digests[AP_BUCKETS]);
+//  Returns NULL if this share is not being repaired at that member.
+job_t *
+ap_find_job (ap_t *self, node_id_t to, const ap_map_t *map, uint32_t local);
+
+//  ap_learner.c: returns NULL unless that member is the learner of the share's partition.
+learner_state_t *
+ap_learner_state (const ap_t *self, share_t *share, node_id_t id);
 
 //  ap_tombstones.c: writes some of the missing tombstones. Returns true if there are more.
 bool

@@ -212,15 +212,16 @@ record_expire (void *arg, store_t *store, lookup_t *place, uint64_t now)
 }
 
 room_verdict_t
-record_make_room (const ap_t *self, const ap_record_t *record, const lookup_t *place, ap_change_t change,
-                  uint64_t now)
+record_make_room (const ap_t *self, const share_t *share, const ap_record_t *record, const lookup_t *place,
+                  ap_change_t change, uint64_t now)
 {
     if (!self->port.room)
         return ROOM_READY;
     size_t needed = slab_block_size (entry_size_for (place->key.size, AP_HEAD + record->value.size));
     size_t present = place->entry ? slab_block_size (entry_size (place->entry)) : 0;
     return needed <= present ? ROOM_READY
-                             : self->port.room (self->port.arg, !present, needed - present, change, now);
+                             : self->port.room (self->port.arg, share->store->partition, !present,
+                                                needed - present, change, now);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -280,7 +281,7 @@ record_merge (ap_t *self, share_t *share, bytes_t key, uint64_t hash, ap_record_
         return MERGE_KNOWN;
     }
     bool lost = has && s_is_loss (&present, record, wall); // `present` is invalid afterwards
-    if (record_make_room (self, record, &place, AP_MERGE, now) != ROOM_READY
+    if (record_make_room (self, share, record, &place, AP_MERGE, now) != ROOM_READY
         || !record_put (self, share, &place, record, now)) {
         self->stats.refused++;
         return MERGE_REFUSED;

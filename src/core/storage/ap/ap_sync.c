@@ -8,6 +8,7 @@
 
 #define S_LEAVE_STEPS 4096 // Slots searched for shares to be dropped
 #define S_LEAVE_TICK 100
+#define S_LARGE (8 * AP_PUSH_MAX) // Bytes of values in one bucket of the index that are not sent together
 
 static void
 s_send (ap_t *self, uint32_t local, node_id_t to, const peer_message_t *message)
@@ -54,29 +55,49 @@ ap_push (ap_t *self, const ap_map_t *map, uint32_t local, ap_writer_t writer)
     buf_trim (&self->scratch, 8 * AP_PUSH_MAX);
 }
 
-static void
-s_send_digests (ap_t *self, const ap_map_t *map, uint32_t local, node_id_t to)
+void
+ap_send_digests (ap_t *self, const ap_map_t *map, uint32_t local, node_id_t to,
+                 const uint64_t digests[AP_BUCKETS])
 {
-    const share_t *share = map->shares[local];
     s_send (self, local, to,
             PEER_MESSAGE (AP_DIGEST, .map = map->name, .partition = ap_partition (self, local),
                           .epoch = ap_row (self, local)->epoch,
-                          .digests = bytes_of (share->digests, sizeof share->digests)));
+                          .digests = bytes_of (digests, AP_DIGESTS_SIZE)));
+}
+
+static void
+s_send_digests (ap_t *self, const ap_map_t *map, uint32_t local, node_id_t to)
+{
+    ap_send_digests (self, map, local, to, map->shares[local]->digests);
 }
 
 //  ------------------------------------------------------------------------------------------------
 //  Repair: pushes whole buckets
 
-//  Records that a replica has all the data of a share that this member is about to drop.
+//  Records that a replica has all the data of a share. That lets a learner join, or this member drop the share.
 static void
-s_mark_complete (share_t *share, uint64_t epoch, node_id_t id)
+s_mark_complete (const ap_t *self, share_t *share, uint64_t epoch, node_id_t id)
 {
+    learner_state_t *learner = ap_learner_state (self, share, id);
+    if (learner && epoch == ap_row (self, share->store->partition)->epoch)
+        learner->complete_in = epoch;
     if (epoch != share->leave_epoch || share->done_count == VIEW_REPS_MAX)
         return;
     for (unsigned index = 0; index < share->done_count; index++)
         if (share->done[index] == id)
             return;
     share->done[share->done_count++] = id;
+}
+
+//  Comparisons go on after a learner has confirmed a share. They must not hide that its log is stuck.
+static void
+s_note_progress (const ap_t *self, share_t *share, node_id_t id, size_t confirmed, uint64_t now)
+{
+    learner_state_t *learner = share ? ap_learner_state (self, share, id) : NULL;
+    if (learner && learner->complete_in != ap_row (self, share->store->partition)->epoch) {
+        learner->heard_at = now;
+        learner->bytes += confirmed;
+    }
 }
 
 static share_t *
@@ -86,8 +107,8 @@ s_job_share (const ap_t *self, const job_t *job)
     return part_role (row, job->to) == ROLE_NONE ? NULL : self->maps[job->map]->shares[job->local];
 }
 
-static job_t *
-s_find_job (ap_t *self, node_id_t to, const ap_map_t *map, uint32_t local)
+job_t *
+ap_find_job (ap_t *self, node_id_t to, const ap_map_t *map, uint32_t local)
 {
     for (job_t *job = self->jobs; job < self->jobs + AP_JOBS_MAX; job++)
         if (job->to == to && job->map == map->number && job->local == local)
@@ -105,58 +126,76 @@ s_end_job (ap_t *self, job_t *job)
     job->to = 0;
 }
 
+static void
+s_give_up_job (ap_t *self, job_t *job)
+{
+    share_t *share = s_job_share (self, job);
+    learner_state_t *learner = share ? ap_learner_state (self, share, job->to) : NULL;
+    if (learner)
+        learner->failed_in = job->epoch;
+    s_end_job (self, job);
+}
+
 typedef struct {
     ap_t *ap;
     uint64_t mask, wall;
-    const job_t *alone; // Send each entry as a message of its own
+    uint64_t end;   // Entries from this position on are left out
+    uint64_t first; // The lowest position of an entry that is to be sent
+    size_t room;    // For values
+    bool is_too_large;
 } s_fill_t;
 
 static void
 s_fill_one (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
 {
     s_fill_t *fill = arg;
-    ap_t *self = fill->ap;
     ap_record_t record;
     (void) slot;
-    if (!(fill->mask >> ap_bucket (hash) & 1) || !record_of (entry, &record))
+    if (!(fill->mask >> ap_bucket (hash) & 1) || index_position (hash) >= fill->end
+        || !record_of (entry, &record))
         return;
     if (!(record.flags & (AP_DEAD | AP_OVER)) && !record_alive (&record, fill->wall)) {
         record.flags |= AP_OVER;
         record.value = bytes_of (NULL, 0);
     }
-    record_encode (&self->entries, entry_key (entry), &record);
-    self->stats.repaired++;
-    if (fill->alone && !self->entries.failed) {
-        s_send_push (self, self->maps[fill->alone->map], fill->alone->local, fill->alone->to, 0);
-        buf_reset (&self->entries);
-    }
+    if (index_position (hash) < fill->first)
+        fill->first = index_position (hash);
+    fill->is_too_large |= record.value.size > fill->room;
+    if (fill->is_too_large)
+        return;
+    fill->room -= record.value.size;
+    record_encode (&fill->ap->entries, entry_key (entry), &record);
+    fill->ap->stats.repaired++;
 }
 
 //  Fills self->entries from the job's position on. Returns the position after them.
 static uint64_t
-s_fill (ap_t *self, job_t *job, share_t *share, uint64_t now)
+s_fill (ap_t *self, const job_t *job, share_t *share, uint64_t now)
 {
-    s_fill_t fill = { self, job->mask, ap_wall (self, now), NULL };
     uint64_t position = job->position;
     const unsigned shift = 32 - AP_BUCKET_BITS;
     buf_reset (&self->entries);
-    while (position < INDEX_END && self->entries.size < AP_PUSH_MAX && !self->entries.failed) {
+    while (position < INDEX_END && self->entries.size < job->size_max && !self->entries.failed) {
         if (!(job->mask >> (position >> shift) & 1)) {
             position = ((position >> shift) + 1) << shift;
             continue;
         }
-        size_t before = self->entries.size;
-        uint64_t next = index_visit (&share->store->index, position, s_fill_one, &fill);
-        if (self->entries.size > 8 * AP_PUSH_MAX) { // Large values: send the earlier entries first
-            self->entries.size = before;
-            if (before)
-                return position;
-            fill.alone = job;
-            job->unproven = true;
-            next = index_visit (&share->store->index, position, s_fill_one, &fill);
-            fill.alone = NULL;
+        const size_t before = self->entries.size;
+        const uint64_t repaired = self->stats.repaired;
+        s_fill_t fill = { self, job->mask, ap_wall (self, now), INDEX_END, INDEX_END, S_LARGE, false };
+        const uint64_t next = index_visit (&share->store->index, position, s_fill_one, &fill);
+        if (!fill.is_too_large) {
+            position = next;
+            continue;
         }
-        position = next;
+        //  Large values travel one at a time, so that they neither fill the send queue nor hold up the log.
+        self->entries.size = before;
+        self->stats.repaired = repaired;
+        if (before)
+            return position;
+        fill = (s_fill_t) { self, job->mask, fill.wall, fill.first + 1, INDEX_END, SIZE_MAX, false };
+        (void) index_visit (&share->store->index, position, s_fill_one, &fill);
+        return fill.end;
     }
     return position;
 }
@@ -171,6 +210,7 @@ s_continue_job (ap_t *self, job_t *job, uint64_t now)
         return;
     }
     job->next = s_fill (self, job, share, now);
+    job->size = self->entries.size;
     job->sent_at = job->probed_at = now;
     job->probe = 0;
     job->tries++;
@@ -180,20 +220,20 @@ s_continue_job (ap_t *self, job_t *job, uint64_t now)
         return;
     }
     if (self->entries.size == 0) {
-        if (!job->unproven)
-            s_mark_complete (share, job->epoch, job->to);
+        s_mark_complete (self, share, job->epoch, job->to);
         s_end_job (self, job);
         return;
     }
     s_send_push (self, self->maps[job->map], job->local, job->to, job->number);
     buf_reset (&self->entries);
+    buf_trim (&self->entries, 4 * AP_LEARNER_PUSH_MAX);
 }
 
 static void
 s_start_repair (ap_t *self, node_id_t to, const ap_map_t *map, uint32_t local, uint64_t epoch, uint64_t mask,
                 uint64_t now)
 {
-    if (s_find_job (self, to, map, local))
+    if (ap_find_job (self, to, map, local))
         return; // Already being repaired; the next round finds what remains
     job_t *spare = NULL;
     for (unsigned index = 0; index < AP_JOBS_MAX; index++)
@@ -201,15 +241,22 @@ s_start_repair (ap_t *self, node_id_t to, const ap_map_t *map, uint32_t local, u
             spare = &self->jobs[index];
     if (!spare)
         return;
-    *spare = (job_t) { .to = to, .map = map->number, .local = local, .epoch = epoch, .mask = mask };
+    *spare = (job_t) { .to = to,
+                       .map = map->number,
+                       .local = local,
+                       .epoch = epoch,
+                       .mask = mask,
+                       .size_max = AP_PUSH_MAX,
+                       .least_delay = UINT64_MAX };
     s_continue_job (self, spare, now);
 }
 
 static void
 s_retry_job (ap_t *self, job_t *job, uint64_t now)
 {
+    job->size_max = AP_PUSH_MAX;
     if (job->tries >= AP_JOB_TRIES)
-        s_end_job (self, job); // The next round starts it again
+        s_give_up_job (self, job); // The next round starts it again
     else
         s_continue_job (self, job, now);
 }
@@ -220,8 +267,9 @@ static void
 s_probe_job (ap_t *self, job_t *job, uint64_t now)
 {
     const member_t *member = view_member (self->view, job->to);
-    if (!member || member->status == MEMBER_SUSPECT || now - job->sent_at > AP_JOB_PATIENCE) {
-        s_end_job (self, job);
+    if (!member || member->status == MEMBER_SUSPECT
+        || now - job->sent_at > AP_JOB_PATIENCE + job->size / PEER_SLOWEST_LINK) {
+        s_give_up_job (self, job);
         return;
     }
     job->probe = job->probe ? job->probe : ++self->number;
@@ -241,7 +289,7 @@ s_tick_jobs (ap_t *self, uint64_t now)
         if (job->probed_at + AP_JOB_WAIT <= now) {
             if (self->view->level >= FEATURE_RESEND_PROBES)
                 s_probe_job (self, job, now);
-            else
+            else if (job->sent_at + AP_JOB_WAIT + job->size / PEER_SLOWEST_LINK <= now)
                 s_retry_job (self, job, now);
         }
         busy |= job->to != 0;
@@ -264,8 +312,11 @@ s_round_step (ap_t *self, uint64_t now)
             continue;
         node_id_t ids[VIEW_REPS_MAX + 1];
         unsigned count = s_other_replicas (self, local, ids);
+        //  A learner would fetch the same entries from every replica that sent it digests.
+        const part_t *row = ap_row (self, local);
         for (unsigned index = 0; index < count; index++)
-            s_send_digests (self, map, local, ids[index]);
+            if (ids[index] != row->learner || row->primary == self->id)
+                s_send_digests (self, map, local, ids[index]);
         shares--;
     }
     if (self->round_share < all)
@@ -366,30 +417,30 @@ s_answer (ap_t *self, node_id_t to, const ap_map_t *map, uint32_t local)
     buf_trim (&self->entries, 8 * AP_PUSH_MAX);
 }
 
-//  Merges one entry of a push. Returns false if it was refused or is older than the local one. The sender
-//  then receives the newer entry, so that it can count its lost write.
-static bool
+//  Merges one entry of a push. If it loses to the local one, the sender receives that, so that it can count its
+//  lost write.
+static merge_t
 s_merge_entry (ap_t *self, node_id_t from, bytes_t name, bytes_t key, ap_record_t *record, uint64_t now)
 {
     uint32_t partition = slot_partition (slot_of_key (key), self->config.partitions);
     uint32_t local = partition / self->config.actors;
     uint64_t hash = hash_key (&self->secret, key);
     if (partition % self->config.actors != self->config.index || record->value.size > VALUE_CEILING)
-        return false;
+        return MERGE_REFUSED;
     bool listed = ap_listed (self, local);
     ap_map_t *map = ap_map (self, name, listed);
     share_t *share = map ? ap_share (self, map, local, listed) : NULL;
     if (share && !listed && part_role (ap_row (self, local), from) != ROLE_NONE)
         record_yield (self, share, key, hash, record, now);
     if (!share || !listed)
-        return false;
+        return MERGE_REFUSED;
     merge_t merged = record_merge (self, share, key, hash, record, now);
     if (merged == MERGE_LOSES) {
         record_encode (&self->entries, key, record);
         if (self->entries.size > AP_PUSH_MAX)
             s_answer (self, from, map, local);
     }
-    return merged == MERGE_KNOWN;
+    return merged;
 }
 
 static bool
@@ -399,22 +450,45 @@ s_pushed (ap_t *self, node_id_t from, const ap_push_msg_t *push, uint64_t now)
     ap_record_t record;
     if (!s_is_ap (self, push->map))
         return true; // The view that explains it is on its way
-    bool all = true;
+    bool is_refused = false, has_lost = false;
     uint32_t partition = 0;
     buf_reset (&self->entries);
     for (mp_reader_t at = mp_of (push->entries); !mp_at_end (&at);) {
         if (!record_decode (&at, &key, &record))
             return false;
-        all &= s_merge_entry (self, from, push->map, key, &record, now);
+        merge_t merged = s_merge_entry (self, from, push->map, key, &record, now);
+        is_refused |= merged == MERGE_REFUSED;
+        has_lost |= merged == MERGE_LOSES;
         partition = slot_partition (slot_of_key (key), self->config.partitions);
     }
-    if (all)
+    if (!is_refused && !has_lost)
         ap_writers_add (&self->writers, (ap_writer_t) { push->writer, push->request_id });
+    const uint32_t local = partition / self->config.actors;
     if (self->entries.size) // The map exists
-        s_answer (self, from, ap_map (self, push->map, false), partition / self->config.actors);
-    if (push->number && all && partition % self->config.actors == self->config.index)
-        s_send (self, partition / self->config.actors, from, PEER_MESSAGE (AP_ACK, .number = push->number));
+        s_answer (self, from, ap_map (self, push->map, false), local);
+    if (!push->number || is_refused || partition % self->config.actors != self->config.index)
+        return true;
+    //  A former replica drops its entries once they are acknowledged, so it must first count its lost writes.
+    //  An in-sync replica need not wait for that, and on hot keys it would never get past it.
+    if (!has_lost || part_has (ap_row (self, local), from))
+        s_send (self, local, from, PEER_MESSAGE (AP_ACK, .number = push->number));
+    //  A learner ignores its primary's digests while it is sending entries of its own.
+    const ap_map_t *map = ap_map (self, push->map, false);
+    s_note_progress (self, map ? map->shares[local] : NULL, from, 0, now);
     return true;
+}
+
+//  A job has one push in flight, so a distant learner or a slow disk would make a rebuild crawl. Pushes grow
+//  while that hardly delays their acknowledgements. On a thin link it does, and they stay small.
+static void
+s_adapt_push_size (job_t *job, uint64_t delay)
+{
+    if (delay < job->least_delay)
+        job->least_delay = delay;
+    if (2 * delay < 3 * job->least_delay)
+        job->size_max *= job->size_max < AP_LEARNER_PUSH_MAX ? 2 : 1;
+    else if (job->size_max > AP_PUSH_MAX)
+        job->size_max /= 2;
 }
 
 static bool
@@ -428,6 +502,9 @@ s_acked (ap_t *self, node_id_t from, const ap_ack_msg_t *ack, uint64_t now)
         }
         if (job->to != from || job->number != ack->number)
             continue;
+        s_note_progress (self, s_job_share (self, job), from, job->size, now);
+        if (from == ap_row (self, job->local)->learner)
+            s_adapt_push_size (job, now - job->sent_at);
         job->position = job->next;
         job->tries = 0;
         s_continue_job (self, job, now);
@@ -466,18 +543,21 @@ s_digested (ap_t *self, node_id_t from, const ap_digest_msg_t *digest)
     for (unsigned bucket = 0; bucket < AP_BUCKETS; bucket++)
         if (bytes_load8 (digest->digests.data + 8 * bucket) != (share ? share->digests[bucket] : 0))
             mask |= UINT64_C (1) << bucket;
-    //  A member that is dropping the share needs a reply even if there is no difference
-    if (mask == 0 && part_role (ap_row (self, local), from) != ROLE_NONE)
+    //  A member that is dropping the share, or a learner's primary, needs a reply even if there is no difference.
+    const part_t *row = ap_row (self, local);
+    if (mask == 0 && part_role (row, from) != ROLE_NONE && row->learner != self->id)
         return true;
     //  These digests do not cover our pushes in transit, so a pull would fetch our own entries back.
-    job_t *job = share && self->view->level >= FEATURE_RESEND_PROBES ? s_find_job (self, from, map, local)
+    job_t *job = share && self->view->level >= FEATURE_RESEND_PROBES ? ap_find_job (self, from, map, local)
                                                                      : NULL;
     if (job && s_job_share (self, job)) {
         job->has_ignored_digests = true;
         return true;
     }
+    //  This member cannot vouch for an epoch that it has not seen, because an earlier one may take its share away.
+    const uint64_t epoch = digest->epoch < row->epoch ? digest->epoch : row->epoch;
     s_send (self, local, from,
-            PEER_MESSAGE (AP_PULL, .map = digest->map, .partition = digest->partition, .epoch = digest->epoch,
+            PEER_MESSAGE (AP_PULL, .map = digest->map, .partition = digest->partition, .epoch = epoch,
                           .buckets = mask));
     return true;
 }
@@ -504,12 +584,13 @@ s_pulled (ap_t *self, node_id_t from, const ap_pull_msg_t *pull, uint64_t now)
     share_t *share = map ? map->shares[local] : NULL;
     if (!share || part_role (ap_row (self, local), from) == ROLE_NONE)
         return true;
+    s_note_progress (self, share, from, 0, now);
     if (share->old)
         ap_hand_over_share (self, map, local); // Another copy lives
     else if (pull->buckets)
         s_start_repair (self, from, map, local, pull->epoch, pull->buckets, now);
     else
-        s_mark_complete (share, pull->epoch, from);
+        s_mark_complete (self, share, pull->epoch, from);
     return true;
 }
 

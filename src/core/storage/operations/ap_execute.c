@@ -118,7 +118,8 @@ s_store (s_run_t *run, bytes_t value, uint64_t ends)
     if (!run->share && !(run->share = ap_share (self, run->map, run->local, true)))
         return s_no_memory (run);
     ap_change_t change = wire_id_is_in_order (request->id) ? AP_PIPELINED_WRITE : AP_WRITE;
-    room_verdict_t room = record_make_room (self, &record, &run->place, change, run->call->moment.now);
+    room_verdict_t room = record_make_room (self, run->share, &record, &run->place, change,
+                                            run->call->moment.now);
     if (room != ROOM_READY)
         return ap_fail (run->call, room == ROOM_LATER ? ZGRID_BUSY : ZGRID_NOMEM, room_verdict_text (room));
     if (!s_put (run, &record))

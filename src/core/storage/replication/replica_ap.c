@@ -76,12 +76,20 @@ s_send (void *arg, node_id_t to, uint32_t actor, const peer_message_t *message)
         peer_encode (out, message);
 }
 
+//  A learner cannot join without its AP entries, so they get the same room as the chunks of its snapshot.
 static room_verdict_t
-s_room (void *arg, uint64_t entries, uint64_t bytes, ap_change_t change, uint64_t now)
+s_room (void *arg, uint32_t local, uint64_t entries, uint64_t bytes, ap_change_t change, uint64_t now)
 {
+    storage_t *self = arg;
     room_t room = { entries, bytes };
-    return change == AP_MERGE ? storage_make_room_for_merge (arg, room, now)
-                              : storage_make_room_of_node (arg, room, change == AP_PIPELINED_WRITE, now);
+    if (change != AP_MERGE)
+        return storage_make_room_of_node (self, room, change == AP_PIPELINED_WRITE, now);
+    if (self->partitions[local].role != ROLE_LEARNER)
+        return storage_make_room_for_merge (self, room, now);
+    room_verdict_t verdict = limits_admit_chunk (self, &self->partitions[local], bytes, now);
+    if (verdict == ROOM_NODE_FULL)
+        storage_alarm_copy (self, now);
+    return verdict;
 }
 
 static buf_t *

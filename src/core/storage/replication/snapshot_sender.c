@@ -5,6 +5,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "data/backup_files/snapshot_chunk.h"
+#include "storage/ap/ap_learner.h"
+#include "storage/ap/ap_verify.h"
 #include "storage/feeds/snapshot_reader.h"
 #include "protocol/feature.h"
 #include "replica.h"
@@ -31,6 +33,8 @@ struct sender {
     uint64_t pinged_at;         // See s_ping
     uint64_t migrations;        // How many may share its link, including itself
     uint64_t counted_version;   // The view in which they were counted
+    uint64_t ap_bytes;          // The part of the migration's bytes that is in AP maps
+    uint64_t ap_ask_at;         // When the learner is next asked what it lacks of them
     bool failed;                // The learner cannot continue
 };
 
@@ -354,6 +358,8 @@ s_begin (storage_t *self, partition_t *part, uint64_t now)
     part->leading->sender = sender;
     part->primary.snapshot = &sender->reader;
     part->primary.move.total = snapshot_reader_estimate (self, part);
+    if (self->ap)
+        ap_add_size (self->ap, part->id / self->config.actors, &(uint64_t) { 0 }, &part->primary.move.total);
     copy_t *copy = &part->copies->learner;
     copy->ack = copy->sent = part->sequence;
     copy->part = copy->part_sent = 0;
@@ -489,6 +495,27 @@ s_keeps_pace (const storage_t *self, partition_t *part, uint64_t now)
     return was_quick;
 }
 
+//  AP entries are not in the snapshot. Returns true once the learner has confirmed them (replication 11).
+static bool
+s_await_ap_entries (storage_t *self, partition_t *part, uint64_t now)
+{
+    if (!self->ap)
+        return true;
+    sender_t *sender = part->leading->sender;
+    const uint32_t local = part->id / self->config.actors;
+    const ap_learner_progress_t progress = ap_learner_progress (self->ap, local, now);
+    sender->failed |= progress.has_failed;
+    if (progress.active_at > part->copies->learner.progress_at)
+        part->copies->learner.progress_at = progress.active_at;
+    part->primary.move.bytes += progress.bytes - sender->ap_bytes;
+    sender->ap_bytes = progress.bytes;
+    if (!progress.is_complete && now >= sender->ap_ask_at) {
+        sender->ap_ask_at = now + self->config.silence / 4;
+        ap_learner_ask (self->ap, local);
+    }
+    return progress.is_complete;
+}
+
 void
 replica_snapshot_tick (storage_t *self, partition_t *part, uint64_t now)
 {
@@ -512,7 +539,8 @@ replica_snapshot_tick (storage_t *self, partition_t *part, uint64_t now)
         //  I6: a learner can equal its primary only if it has the whole snapshot.
         assert (sender->reader.stage == SNAPSHOT_READER_AT_END && sender->acked == sender->chunks_read);
         //  From now until the epoch ends, the learner counts for commits (replication 9, rule 4).
-        bool ready = HOLDS (join_committed, part->commit >= sender->reader.upto)
+        bool ready = HOLDS (join_ap, s_await_ap_entries (self, part, now))
+                     && HOLDS (join_committed, part->commit >= sender->reader.upto)
                      && s_keeps_pace (self, part, now);
         if (ready || LEFT_OUT (join_counts))
             replica_move (self, part, MOVE_JOINT, now);

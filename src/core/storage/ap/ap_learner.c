@@ -1,0 +1,76 @@
+//  ap_learner: see ap_learner.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "ap_learner.h"
+
+#include "protocol/feature.h"
+#include "ap_impl.h"
+
+learner_state_t *
+ap_learner_state (const ap_t *self, share_t *share, node_id_t id)
+{
+    const part_t *row = ap_row (self, share->store->partition);
+    if (!id || id != row->learner)
+        return NULL;
+    if (share->learner.id != id)
+        share->learner = (learner_state_t) { .id = id };
+    return &share->learner;
+}
+
+//  Returns NULL if the learner needs nothing of this map. It would ignore one that the view does not declare.
+static share_t *
+s_needed_share (const ap_t *self, const ap_map_t *map, uint32_t local)
+{
+    return map->shares[local] && view_map (self->view, map->name)->mode == MAP_AP ? map->shares[local] : NULL;
+}
+
+//  The repairs of other partitions count too, because this one's messages may be waiting behind them.
+static bool
+s_is_repairing (const ap_t *self, node_id_t learner)
+{
+    for (const job_t *job = self->jobs; job < self->jobs + AP_JOBS_MAX; job++)
+        if (job->to == learner)
+            return true;
+    return false;
+}
+
+ap_learner_progress_t
+ap_learner_progress (ap_t *self, uint32_t local, uint64_t now)
+{
+    const part_t *row = ap_row (self, local);
+    ap_learner_progress_t progress = { .is_complete = true };
+    for (uint32_t number = 0; number < self->maps_count; number++) {
+        share_t *share = s_needed_share (self, self->maps[number], local);
+        if (!share)
+            continue;
+        const learner_state_t *state = ap_learner_state (self, share, row->learner);
+        const bool is_complete = state->complete_in == row->epoch;
+        //  Repeated transfers must not look like endless progress to a member that is waiting to leave.
+        const uint64_t size = share->store->data_bytes;
+        progress.bytes += is_complete || state->bytes > size ? size : state->bytes;
+        progress.is_complete &= is_complete;
+        progress.has_failed |= !is_complete && state->failed_in == row->epoch;
+        if (state->heard_at > progress.active_at)
+            progress.active_at = state->heard_at;
+    }
+    if (!progress.is_complete && s_is_repairing (self, row->learner))
+        progress.active_at = now;
+    return progress;
+}
+
+void
+ap_learner_ask (ap_t *self, uint32_t local)
+{
+    const part_t *row = ap_row (self, local);
+    for (uint32_t number = 0; number < self->maps_count; number++) {
+        const ap_map_t *map = self->maps[number];
+        share_t *share = s_needed_share (self, map, local);
+        if (!share || ap_learner_state (self, share, row->learner)->complete_in == row->epoch
+            || ap_find_job (self, row->learner, map, local))
+            continue;
+        uint64_t digests[AP_BUCKETS];
+        memcpy (digests, share->digests, sizeof digests);
+        //  Older releases answer only if they see a difference, so they are shown one in a single bucket.
+        digests[0] ^= self->view->level < FEATURE_AP_LEARNERS;
+        ap_send_digests (self, map, local, row->learner, digests);
+    }
+}

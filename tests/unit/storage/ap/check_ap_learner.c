@@ -1,0 +1,185 @@
+//  check_ap_learner: a primary finds out when its learner has the entries of AP maps, and how they get there.
+//  SPDX-License-Identifier: MPL-2.0
+#include <stdio.h>
+
+#include "lib/ap_net.h"
+#include "lib/test.h"
+#include "protocol/feature.h"
+#include "storage/ap/ap_learner.h"
+
+TEST_CASE ("ap_learner", .timeout = TEST_TIMEOUT);
+
+enum { PRIMARY, BACKUP, LEARNER };
+
+static void
+s_start (uint64_t seed, uint8_t level, int count, size_t size)
+{
+    ap_net_start (2, seed);
+    ap_net.view->level = level;
+    char *text = calloc (size + 1, 1), key[24];
+    ck_assert_ptr_nonnull (text);
+    memset (text, 'x', size);
+    for (int index = 0; index < count; index++) {
+        snprintf (key, sizeof key, "key%d", index);
+        ap_net_put (PRIMARY, key, text);
+        ap_net_run (5);
+    }
+    free (text);
+    ap_net_run (100);
+}
+
+static void
+s_new_epoch (node_id_t learner)
+{
+    for (uint32_t partition = 0; partition < AP_PARTITIONS; partition++) {
+        ap_net.view->parts[partition].learner = learner;
+        ap_net.view->parts[partition].epoch++;
+    }
+}
+
+static void
+s_add_learner (void)
+{
+    s_new_epoch (LEARNER + 1);
+    for (uint32_t node = 0; node < AP_NODES; node++)
+        ap_net_give_view (node);
+}
+
+//  Sums up the progress of all partitions.
+static ap_learner_progress_t
+s_progress (void)
+{
+    ap_learner_progress_t sum = { .is_complete = true };
+    for (uint32_t local = 0; local < AP_PARTITIONS; local++) {
+        ap_learner_progress_t one = ap_learner_progress (ap_net.nodes[PRIMARY].ap, local, ap_net.now);
+        sum.is_complete &= one.is_complete;
+        sum.has_failed |= one.has_failed;
+        sum.active_at = one.active_at > sum.active_at ? one.active_at : sum.active_at;
+        sum.bytes += one.bytes;
+    }
+    return sum;
+}
+
+//  Asks as a primary does, and returns true if the learner has confirmed everything within that time.
+static bool
+s_await (uint64_t duration)
+{
+    for (uint64_t waited = 0; waited < duration && !s_progress ().is_complete; waited += 10) {
+        for (uint32_t local = 0; waited % 250 == 0 && local < AP_PARTITIONS; local++)
+            ap_learner_ask (ap_net.nodes[PRIMARY].ap, local);
+        ap_net_run (10);
+    }
+    return s_progress ().is_complete;
+}
+
+static ap_stats_t
+s_stats (uint32_t node)
+{
+    return ap_stats (ap_net.nodes[node].ap);
+}
+
+static uint64_t
+s_sent (void)
+{
+    return s_stats (PRIMARY).repaired + s_stats (BACKUP).repaired;
+}
+
+TEST_LOOP (a_learner_is_complete_only_with_every_entry, 0, 12)
+{
+    s_start ((uint64_t) _i, _i % 2 ? VIEW_LEVEL : FEATURE_AP_LEARNERS - 1, 1000, 2000);
+    ap_net.loss = 20;
+    s_add_learner ();
+    ck_assert (!s_progress ().is_complete);
+    ck_assert (s_await (60000));
+    ck_assert_uint_eq (s_stats (LEARNER).entries, 1000);
+    ck_assert_uint_ge (s_progress ().bytes, 1000 * 2000);
+    ap_net_stop ();
+}
+
+TEST_LOOP (each_entry_is_sent_once_however_large_it_is, 0, 2)
+{
+    const int count = _i ? 24 : 1000;
+    s_start (1, VIEW_LEVEL, count, _i ? 1500000 : 2000);
+    const uint64_t before = s_sent ();
+    ap_net.bandwidth = 20 * PEER_SLOWEST_LINK;
+    s_add_learner ();
+    ap_net_run (25);
+    ck_assert_uint_le (s_sent () - before, _i ? AP_PARTITIONS : 500);
+    ck_assert (s_await (60000));
+    ck_assert_uint_eq (s_stats (LEARNER).entries, count);
+    ck_assert_uint_eq (s_sent () - before, count);
+    ap_net_stop ();
+}
+
+TEST (a_new_epoch_needs_a_new_confirmation_but_no_new_copy)
+{
+    s_start (2, VIEW_LEVEL, 100, 100);
+    s_add_learner ();
+    ck_assert (s_await (5000));
+    ap_net_run (500);
+    const uint64_t sent = s_sent ();
+    s_add_learner ();
+    ck_assert (!s_progress ().is_complete);
+    ck_assert (s_await (5000));
+    ck_assert_uint_eq (s_sent (), sent);
+    ap_net_stop ();
+}
+
+//  It may still get a view in which it is not a learner, and would then drop its entries.
+TEST (a_learner_with_an_old_view_confirms_nothing)
+{
+    s_start (3, VIEW_LEVEL, 100, 100);
+    s_add_learner ();
+    ck_assert (s_await (5000));
+    s_new_epoch (0);
+    s_new_epoch (LEARNER + 1);
+    ap_net_give_view (PRIMARY);
+    ck_assert (!s_await (5000));
+    ap_net_give_view (LEARNER);
+    ck_assert (s_await (5000));
+    ap_net_stop ();
+}
+
+TEST (a_learner_that_refuses_entries_fails)
+{
+    s_start (4, VIEW_LEVEL, 100, 100);
+    ap_net_keep ();
+    ap_net.nodes[LEARNER].full = true;
+    s_add_learner ();
+    ck_assert (!s_await (5000));
+    ck_assert (s_progress ().has_failed);
+    ap_net.nodes[LEARNER].full = false;
+    s_add_learner ();
+    ck_assert (!s_progress ().has_failed);
+    ck_assert (s_await (5000));
+    ap_net_stop ();
+}
+
+TEST (a_silent_or_finished_learner_shows_no_activity)
+{
+    s_start (5, VIEW_LEVEL, 100, 100);
+    ap_net_cut (PRIMARY, LEARNER, true);
+    s_add_learner ();
+    ck_assert (!s_await (5000));
+    ck_assert_uint_eq (s_progress ().active_at, 0);
+    ap_net_cut (PRIMARY, LEARNER, false);
+    ck_assert (s_await (5000));
+    const uint64_t finished_at = ap_net.now;
+    ap_net_run (10000);
+    ck_assert_uint_le (s_progress ().active_at, finished_at);
+    ap_net_stop ();
+}
+
+TEST_LOOP (conflicts_on_a_hot_key_do_not_hold_up_a_learner, 0, 5)
+{
+    s_start ((uint64_t) _i + 6, VIEW_LEVEL, 100, 100);
+    s_add_learner ();
+    for (int step = 0; step < 200; step++) {
+        ap_net_put (PRIMARY, "key1", "primary");
+        ap_net_run (5);
+        ap_net_put (BACKUP, "key1", "backup");
+        ap_net_run (5);
+    }
+    ck_assert (s_progress ().is_complete);
+    ap_net_stop ();
+}
