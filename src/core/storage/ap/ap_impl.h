@@ -69,6 +69,7 @@ typedef struct share {
     //  When this member is no longer a replica
     uint64_t leave_epoch; // Epoch of the row that `done` refers to
     uint64_t leave_request_at;
+    uint64_t keep_until; // While the partition lacks a replica, the share stays until this time; 0: not set
     unsigned done_count;
     node_id_t done[VIEW_REPS_MAX]; // Replicas that have all data
 } share_t;

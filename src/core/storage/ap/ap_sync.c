@@ -351,9 +351,13 @@ s_leave (ap_t *self, ap_map_t *map, uint32_t local, uint64_t now)
     }
     if (ask)
         share->leave_request_at = now + AP_LEAVE_ASK;
-    if (row->reps_count && done == row->reps_count) {
+    //  If a replica is missing, this member will probably become the learner, and then need only the difference.
+    //  The share gets no deletions meanwhile, so it must not stay for long.
+    if (!share->keep_until)
+        share->keep_until = now + ap_patience (self);
+    bool is_needed = row->reps_count < view_copies (self->view) && now < share->keep_until;
+    if (row->reps_count && done == row->reps_count && !is_needed)
         ap_hand_over_share (self, map, local);
-    }
 }
 
 static void
@@ -363,8 +367,12 @@ s_leave_step (ap_t *self, uint64_t now)
     for (unsigned steps = S_LEAVE_STEPS; steps && self->leave_share < all; steps--, self->leave_share++) {
         ap_map_t *map = self->maps[self->leave_share / self->local_partitions];
         uint32_t local = (uint32_t) (self->leave_share % self->local_partitions);
-        if (!map->shares[local] || ap_listed (self, local))
+        if (!map->shares[local])
             continue;
+        if (ap_listed (self, local)) {
+            map->shares[local]->keep_until = 0;
+            continue;
+        }
         self->leave_found = true;
         s_leave (self, map, local, now);
     }

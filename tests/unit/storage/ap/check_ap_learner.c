@@ -183,3 +183,24 @@ TEST_LOOP (conflicts_on_a_hot_key_do_not_hold_up_a_learner, 0, 5)
     ck_assert (s_progress ().is_complete);
     ap_net_stop ();
 }
+
+//  With _i, it is not added again, and must drop entries that would otherwise outlive their tombstones.
+TEST_LOOP (a_former_replica_keeps_its_entries_for_a_while_if_none_has_replaced_it, 0, 2)
+{
+    s_start (11, VIEW_LEVEL, 100, 100);
+    const uint64_t sent = s_sent ();
+    ap_net.view->copies = 2;
+    for (uint32_t partition = 0; partition < AP_PARTITIONS; partition++)
+        ap_net_set_reps (partition, &(node_id_t) { PRIMARY + 1 }, 1);
+    ap_net_give_view (PRIMARY);
+    ap_net_give_view (BACKUP);
+    ap_net_run (_i ? AP_GRACE / 2 + 1000 : 5000);
+    ck_assert_uint_eq (s_stats (BACKUP).entries, _i ? 0 : 100);
+    s_new_epoch (BACKUP + 1);
+    ap_net_give_view (PRIMARY);
+    ap_net_give_view (BACKUP);
+    ck_assert (s_await (5000));
+    ck_assert_uint_eq (s_stats (BACKUP).entries, 100);
+    ck_assert (_i || s_sent () == sent);
+    ap_net_stop ();
+}
