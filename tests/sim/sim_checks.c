@@ -286,10 +286,21 @@ checks_say_safe (const sim_t *sim, uint64_t since)
     return !report->unsafe && report->began > since && s_state.reported_at + S_CHECK_INTERVAL > sim->now;
 }
 
+//  No check can be run then, and the real command would report that it reaches no member.
+static bool
+s_are_all_down (sim_t *sim)
+{
+    for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++)
+        if (process_at (sim, slot))
+            return false;
+    return true;
+}
+
 static void
 s_on_step (sim_t *sim, event_t *event)
 {
     trouble_observe (sim);
+    s_state.is_retracted |= s_are_all_down (sim);
     if (s_state.wants_victim && checks_say_safe (sim, trouble_last ()))
         s_destroy_member (sim);
     if (s_state.probing_since)
