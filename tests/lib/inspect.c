@@ -5,7 +5,7 @@
 #include <assert.h>
 
 #include "protocol/companion_name.h"
-#include "storage/ap/ap.h"
+#include "storage/ap/ap_impl.h"
 #include "storage/replication/replica.h"
 #include "storage/maps/cache_exemption.h"
 #include "storage/maps/map.h"
@@ -106,6 +106,16 @@ uint64_t
 storage_ap_digest (storage_t *self, uint32_t partition)
 {
     return self->ap ? ap_digest (self->ap, partition) : 0;
+}
+
+uint64_t
+storage_ap_version (storage_t *self, uint32_t partition, bytes_t map_name, bytes_t key)
+{
+    const ap_map_t *map = self->ap ? ap_map (self->ap, map_name, false) : NULL;
+    const share_t *share = map ? map->shares[partition / self->config.actors] : NULL;
+    const entry_t *entry = share ? store_find (share->store, hash_key (&self->ap->secret, key), key).entry
+                                 : NULL;
+    return entry ? entry_version (entry) : 0;
 }
 
 static void

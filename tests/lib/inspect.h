@@ -27,6 +27,10 @@ storage_partition_state (storage_t *self, uint32_t partition);
 uint64_t
 storage_ap_digest (storage_t *self, uint32_t partition);
 
+//  The version of a key's entry or tombstone in an AP map, or 0.
+uint64_t
+storage_ap_version (storage_t *self, uint32_t partition, bytes_t map_name, bytes_t key);
+
 //  A digest of what all copies of a partition must have in common: entries (key, value, version, whether
 //  there is a deadline, whether it is a collection) and sessions. Independent of their order.
 uint64_t

@@ -5,6 +5,7 @@ SIM_SOURCES = tests/sim/sim.h tests/sim/sim_chance.c tests/sim/sim_chance.h \
     tests/sim/sim_recipe.c tests/sim/sim_recipe.h tests/sim/sim_ingredient.def \
     tests/sim/sim_search.c tests/sim/sim_search.h \
     tests/sim/sim_actor.c tests/sim/sim_ap.c tests/sim/sim_full.c tests/sim/sim_check.c \
+    tests/sim/sim_ap_learner.c tests/sim/sim_ap_learner.h \
     tests/sim/sim_ap_retry.c tests/sim/sim_ap_retry.h \
     tests/sim/sim_clocks.c tests/sim/sim_clocks.h \
     tests/sim/sim_wraps.c tests/sim/sim_wraps.h \

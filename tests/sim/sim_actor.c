@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/fault_rules.h"
+#include "sim_ap_learner.h"
 #include "sim_clocks.h"
 #include "sim_gateway.h"
 #include "sim_parked.h"
@@ -126,6 +127,7 @@ s_moved (void *arg, const migration_info_t *move)
     TRACE (sim, "n%" PRIu32 " p%" PRIu32 " move to %" PRIx64 ": %s, %" PRIu64 " of %" PRIu64 " bytes",
            process->slot, move->partition, move->target, migration_state_name (move->state), move->bytes,
            move->total);
+    ap_learner_judge_move (process, move);
     if (sim->on_move)
         sim->on_move (sim, process, move);
     else
