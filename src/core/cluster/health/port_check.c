@@ -268,6 +268,19 @@ s_note_restart (port_target_t *target, const member_t *member)
             port->failures = 0;
 }
 
+//  If this member was paused during the attempts, their failures say nothing about the present.
+static void
+s_discard_stale_failures (const s_tick_t *tick, port_target_t *target)
+{
+    if (tick->now <= target->retry_at + PORT_CHECK_TIMEOUT_MS)
+        return;
+    for (checked_port_t *port = target->ports; port < target->ports + PORT_CHECK_PORTS; port++)
+        if (port->result == PORT_FAILED && port->failures < PORT_CHECK_ATTEMPTS) {
+            port->result = PORT_UNTESTED;
+            port->failures = 0;
+        }
+}
+
 //  A failure counts against a port only if there is proof that its member is running. The control port opens
 //  after a member has loaded its data, so it is the proof for the other ports. It also shows that the path to
 //  the member is not simply congested.
@@ -275,6 +288,7 @@ static void
 s_judge (const s_tick_t *tick, port_target_t *target, const member_t *member)
 {
     s_note_restart (target, member);
+    s_discard_stale_failures (tick, target);
     bool is_in_service = s_is_in_service (tick, member);
     bool has_control = s_has_accepted (&target->ports[S_CONTROL]);
     bool is_running = s_is_heard (tick, member)

@@ -137,6 +137,18 @@ TEST (short_outages_do_not_add_up)
     ck_assert_uint_eq (s_world.warnings, 0);
 }
 
+TEST (failures_from_before_a_pause_are_not_reported_after_it)
+{
+    s_open (3, 2);
+    s_block (3, PUBSUB, PUBSUB);
+    (void) s_run (PORT_CHECK_ROUND_MS / 2 + (PORT_CHECK_ATTEMPTS - 1) * PORT_CHECK_TIMEOUT_MS + 1000);
+    ck_assert_uint_gt (s_world.pending, 0);
+    s_block (ANY, 0, 0);
+    s_world.now += 40000;
+    ck_assert_str_eq (s_run (30000), "");
+    ck_assert_uint_eq (s_world.warnings, 0);
+}
+
 TEST_LOOP (a_member_that_may_not_be_running_is_not_blamed, 0, 6)
 {
     s_open (3, 2);
