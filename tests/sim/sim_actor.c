@@ -288,6 +288,7 @@ s_take (actor_t *self, const event_t *item)
             break;
         case ITEM_VIEW:
             if (!self->view || item->view->version > self->view->version) {
+                ap_learner_note_view (self, item->view);
                 self->view = item->view;
                 limits_side_begin_view_shortage (self->process->sim);
                 bool set = storage_set_view (self->storage, item->view, local);
