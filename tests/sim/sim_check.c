@@ -314,7 +314,7 @@ s_version_of_return (const check_t *check, uint32_t partition, uint64_t version)
 
 //  True if on_lost=wipe had waited long enough for that member when the view of that version was replaced.
 static bool
-s_was_given_up (const sim_t *sim, node_id_t id, uint64_t version)
+s_was_given_up (sim_t *sim, node_id_t id, uint64_t version)
 {
     const check_t *check = &sim->check;
     uint64_t next = version + 1, missing_since = sim->now;
@@ -322,6 +322,9 @@ s_was_given_up (const sim_t *sim, node_id_t id, uint64_t version)
         next++;
     if (check->views[version]->on_lost != ON_LOST_WIPE || next > check->newest)
         return false;
+    //  It waits only for members with a disk, although an unreachable one without may still be running.
+    if (!process_of (sim, id)->disk && member_is (check->views[next], id, MEMBER_SUSPECT))
+        return true;
     for (; version && (!check->views[version] || member_is (check->views[version], id, MEMBER_SUSPECT));
          version--)
         missing_since = check->views[version] ? check->view_times[version] : missing_since;
