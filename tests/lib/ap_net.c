@@ -42,7 +42,8 @@ s_arrival (uint32_t from, uint32_t to, size_t size)
 }
 
 static void
-s_send (void *arg, node_id_t to, uint32_t actor, const peer_message_t *message)
+s_send (void *arg, node_id_t to, uint32_t actor, const peer_message_t *message,
+        [[maybe_unused]] bool confirms)
 {
     uint32_t from = (uint32_t) ((ap_node_t *) arg - ap_net.nodes), target = (uint32_t) to - 1;
     assert (target < AP_NODES && target != from && actor == 0);

@@ -114,6 +114,54 @@ s_drop_reverted_maps (ap_t *self)
     }
 }
 
+static void
+s_find_stranded_shares (ap_t *self)
+{
+    for (uint32_t number = 0; number < self->maps_count; number++) {
+        const ap_map_t *map = self->maps[number];
+        for (uint32_t local = 0; local < self->local_partitions; local++) {
+            share_t *share = map->shares[local];
+            if (!share || !share->has_own_writes)
+                continue;
+            //  Nobody could confirm the writes of a sole replica, or those to a map that is no longer declared.
+            const bool is_in_sync = ap_listed (self, local) == 2;
+            if (share->is_stranded
+                && ((is_in_sync && ap_row (self, local)->reps_count == 1)
+                    || view_map (self->view, map->name)->mode != MAP_AP))
+                ap_forget_own_writes (self, share);
+            else if (!share->is_stranded && !is_in_sync && view_map (self->view, map->name)->mode == MAP_AP) {
+                share->is_stranded = true;
+                self->stranded++;
+            }
+        }
+    }
+}
+
+void
+ap_forget_own_writes (ap_t *self, share_t *share)
+{
+    self->stranded -= share->is_stranded;
+    share->has_own_writes = share->is_stranded = false;
+}
+
+bool
+ap_has_stranded_writes (const ap_t *self)
+{
+    return self->stranded > 0;
+}
+
+//  Changes whenever pushes may have been lost because a member was away, or did not know a map yet.
+static uint64_t
+s_view_checksum (const view_t *view)
+{
+    uint64_t sum = 1;
+    for (const member_t *member = view->members; member < view->members + view->members_count; member++)
+        sum = hash_mix (hash_mix (sum + member->id) + member->generation) + member->status;
+    for (uint32_t at = 0; at < view->maps_count; at++)
+        sum = hash_mix (sum) + view->maps[at].mode;
+    return sum;
+}
+
 void
 ap_set_view (ap_t *self, const view_t *view, uint64_t now)
 {
@@ -124,8 +172,11 @@ ap_set_view (ap_t *self, const view_t *view, uint64_t now)
     if (self->has_old || first)
         s_review_stale_shares (self, first, now);
     s_drop_reverted_maps (self);
-    self->round_again = self->in_round;
-    self->round_at = now;
+    s_find_stranded_shares (self);
+    //  A rebuild takes a few views for each partition, and comparing all shares after each would flood the links.
+    const uint64_t checksum = s_view_checksum (view);
+    ap_request_round (self, checksum != self->view_checksum, now);
+    self->view_checksum = checksum;
     self->leaving = true;
 }
 

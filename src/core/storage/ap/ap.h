@@ -33,8 +33,9 @@ typedef enum { AP_WRITE, AP_PIPELINED_WRITE, AP_MERGE } ap_change_t;
 
 typedef struct {
     void *arg;
-    //  Sends a message to a member's storage actor. It may be lost.
-    void (*send) (void *arg, node_id_t to, uint32_t actor, const peer_message_t *message);
+    //  Sends a message to a member's storage actor. It may be lost. One that `confirms` entries must not
+    //  leave before they are as durable as an acknowledged write.
+    void (*send) (void *arg, node_id_t to, uint32_t actor, const peer_message_t *message, bool confirms);
     //  Makes room for so much more in a local partition. May be NULL.
     room_verdict_t (*room) (void *arg, uint32_t local, uint64_t entries, uint64_t bytes, ap_change_t change, uint64_t now);
     //  The buffer for a record about a partition for the disk (data/journal_files/journal_block.h). NULL: it
@@ -114,6 +115,11 @@ uint64_t
 //  have repeated it at another replica and continued, so executing it now could overwrite a later write.
 bool
 ap_may_be_stale (ap_t *self, size_t size, uint64_t now);
+
+//  True if this member has been out of a partition's in-sync set, and may still have the only copy of writes
+//  that it accepted.
+bool
+ap_has_stranded_writes (const ap_t *self);
 
 //  The memory of the entries of a local partition.
 uint64_t

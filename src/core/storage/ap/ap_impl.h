@@ -26,6 +26,7 @@
 #define AP_JOB_WAIT 500          // Milliseconds until an acknowledgement is late
 #define AP_JOB_PATIENCE 60000    // Milliseconds for which a push may wait behind others on a slow link
 #define AP_JOB_TRIES 4
+#define AP_SLOWEST_JOB (PEER_SLOWEST_LINK / 4) // Bytes per millisecond, because storage actors share a link
 #define AP_FUTURE_MAX (UINT64_C (10) * 366 * 24 * 3600 * 1000) // Milliseconds: later times are invalid
 #define AP_RETURN 60000   // Milliseconds after a start in which members have compared what they have
 #define AP_LEAVE_ASK 1000 // Milliseconds between requests about a store to be dropped
@@ -66,6 +67,9 @@ typedef struct share {
     uint64_t digests[AP_BUCKETS];
     bool old; // From a disk that was not written for about the grace period: see ap.c
     learner_state_t learner;
+    uint64_t compared_in; // The epoch in which a round last sent its digests
+    bool has_own_writes;  // It has accepted writes since another replica was last known to have them all
+    bool is_stranded;     // It had such writes while this member was not an in-sync replica
     //  When this member is no longer a replica
     uint64_t leave_epoch; // Epoch of the row that `done` refers to
     uint64_t leave_request_at;
@@ -92,10 +96,11 @@ typedef struct {
     uint64_t position, next; // Positions in the index after what was acknowledged, and sent
     uint64_t number;         // Of the push in flight; 0: none
     uint64_t probe;          // The number of the probes that follow that push; 0: none was sent
-    uint64_t sent_at, probed_at;
+    uint64_t sent_at, probed_at, overdue_at;
     unsigned tries;
     size_t size, size_max; // Of the push in flight, and of the next one
     uint64_t least_delay;  // The quickest acknowledgement so far
+    bool is_confirmed; // A learner has answered the probe that follows the last push
     bool has_ignored_digests; // It requests new ones when it ends
 } job_t;
 
@@ -123,9 +128,13 @@ struct ap {
     //  Iterators over all shares: number = map * local_partitions + local
     uint64_t sweep_at, round_share, leave_share;
     bool in_round, round_again;
+    bool is_full_round; // Otherwise it skips the shares that have been compared in their partition's epoch
     bool leaving, leave_found; // Searching for shares of partitions that this member no longer has; one was
                                // found
     uint64_t round_at;         // When the next round begins
+    uint64_t full_round_at;    // When the next full one is due
+    uint64_t view_checksum;    // Of the view's members and maps
+    uint32_t stranded;         // The number of shares with is_stranded
     //  After a return from the disk
     bool has_old;               // Some shares are `old`
     uint64_t left_at, again_at; // Tombstones that ended after left_at are kept until again_at; 0: none
@@ -291,9 +300,38 @@ uint64_t
 void
 ap_send_digests (ap_t *self, const ap_map_t *map, uint32_t local, node_id_t to,
                  const uint64_t digests[AP_BUCKETS]);
+//  Begins a round as soon as possible. Only a full one includes the partitions whose epoch has not changed.
+void
+ap_request_round (ap_t *self, bool is_full, uint64_t now);
+void
+ap_send (ap_t *self, uint32_t local, node_id_t to, const peer_message_t *message);
+//  Sends self->entries.
+void
+ap_send_push (ap_t *self, const ap_map_t *map, uint32_t local, node_id_t to, uint64_t number);
+
+//  ap_repair.c --------------------------------------------------
 //  Returns NULL if this share is not being repaired at that member.
 job_t *
 ap_find_job (ap_t *self, node_id_t to, const ap_map_t *map, uint32_t local);
+//  Records that a replica has all the data of a share. That lets a learner join, or this member drop the share.
+void
+ap_mark_complete (ap_t *self, share_t *share, uint64_t epoch, node_id_t id);
+//  Comparisons go on after a learner has confirmed a share. They must not hide that its log is stuck.
+void
+ap_note_progress (const ap_t *self, share_t *share, node_id_t id, size_t confirmed, uint64_t now);
+share_t *
+ap_job_share (const ap_t *self, const job_t *job);
+void
+ap_start_repair (ap_t *self, node_id_t to, const ap_map_t *map, uint32_t local, uint64_t epoch, uint64_t mask,
+                uint64_t now);
+bool
+ap_tick_jobs (ap_t *self, uint64_t now);
+bool
+ap_acked (ap_t *self, node_id_t from, const ap_ack_msg_t *ack, uint64_t now);
+
+//  ap.c: notes that the share's own writes need no longer be waited for.
+void
+ap_forget_own_writes (ap_t *self, share_t *share);
 
 //  ap_learner.c: returns NULL unless that member is the learner of the share's partition.
 learner_state_t *

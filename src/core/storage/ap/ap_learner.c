@@ -33,6 +33,15 @@ s_is_repairing (const ap_t *self, node_id_t learner)
     return false;
 }
 
+//  A large value can take minutes, and is acknowledged only as a whole. This assumes the slowest speed for it.
+static uint64_t
+s_bytes_in_transit (ap_t *self, node_id_t learner, const share_t *share, uint64_t now)
+{
+    const job_t *job = ap_find_job (self, learner, share->store->map, share->store->partition);
+    const uint64_t bytes = job ? (now - job->sent_at) * AP_SLOWEST_JOB : 0;
+    return job && bytes > job->size ? job->size : bytes;
+}
+
 ap_learner_progress_t
 ap_learner_progress (ap_t *self, uint32_t local, uint64_t now)
 {
@@ -46,7 +55,10 @@ ap_learner_progress (ap_t *self, uint32_t local, uint64_t now)
         const bool is_complete = state->complete_in == row->epoch;
         //  Repeated transfers must not look like endless progress to a member that is waiting to leave.
         const uint64_t size = share->store->data_bytes;
-        progress.bytes += is_complete || state->bytes > size ? size : state->bytes;
+        const uint64_t sent = is_complete
+                                  ? size
+                                  : state->bytes + s_bytes_in_transit (self, row->learner, share, now);
+        progress.bytes += sent < size ? sent : size;
         progress.is_complete &= is_complete;
         progress.has_failed |= !is_complete && state->failed_in == row->epoch;
         if (state->heard_at > progress.active_at)

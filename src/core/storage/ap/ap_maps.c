@@ -158,6 +158,7 @@ ap_drop_share (ap_t *self, ap_map_t *map, uint32_t local)
     if (!share)
         return;
     map->shares[local] = NULL;
+    ap_forget_own_writes (self, share);
     self->live -= share->live - share->hidden;
     if (share->destroyed)
         ap_forget_destroyed (self, share);

@@ -8,22 +8,26 @@
 
 #define S_LEAVE_STEPS 4096 // Slots searched for shares to be dropped
 #define S_LEAVE_TICK 100
-#define S_LARGE (8 * AP_PUSH_MAX) // Bytes of values in one bucket of the index that are not sent together
 
 static void
-s_send (ap_t *self, uint32_t local, node_id_t to, const peer_message_t *message)
+s_transmit (ap_t *self, uint32_t local, node_id_t to, const peer_message_t *message, bool confirms)
 {
     const member_t *member = view_member (self->view, to);
     if (member && member->actors && member->status != MEMBER_SUSPECT)
-        self->port.send (self->port.arg, to, ap_partition (self, local) % member->actors, message);
+        self->port.send (self->port.arg, to, ap_partition (self, local) % member->actors, message, confirms);
 }
 
-//  Sends self->entries.
-static void
-s_send_push (ap_t *self, const ap_map_t *map, uint32_t local, node_id_t to, uint64_t number)
+void
+ap_send (ap_t *self, uint32_t local, node_id_t to, const peer_message_t *message)
+{
+    s_transmit (self, local, to, message, message->type == PEER_AP_ACK || message->type == PEER_AP_PULL);
+}
+
+void
+ap_send_push (ap_t *self, const ap_map_t *map, uint32_t local, node_id_t to, uint64_t number)
 {
     bytes_t entries = buf_bytes (&self->entries);
-    s_send (self, local, to, PEER_MESSAGE (AP_PUSH, .number = number, .map = map->name, .entries = entries));
+    ap_send (self, local, to, PEER_MESSAGE (AP_PUSH, .number = number, .map = map->name, .entries = entries));
 }
 
 //  All other replicas of the partition, including learners. Returns their number.
@@ -45,11 +49,13 @@ ap_push (ap_t *self, const ap_map_t *map, uint32_t local, ap_writer_t writer)
 {
     node_id_t ids[VIEW_REPS_MAX + 1];
     unsigned count = s_other_replicas (self, local, ids);
+    if (map->shares[local])
+        map->shares[local]->has_own_writes = true;
     for (unsigned index = 0; index < count && self->entries.size && !self->entries.failed; index++)
-        s_send (self, local, ids[index],
-                PEER_MESSAGE (AP_PUSH, .map = map->name, .entries = buf_bytes (&self->entries),
-                              .has_writer = writer.hash && self->view->level >= FEATURE_AP_WRITERS,
-                              .writer = writer.hash, .request_id = writer.id));
+        ap_send (self, local, ids[index],
+                 PEER_MESSAGE (AP_PUSH, .map = map->name, .entries = buf_bytes (&self->entries),
+                               .has_writer = writer.hash && self->view->level >= FEATURE_AP_WRITERS,
+                               .writer = writer.hash, .request_id = writer.id));
     buf_reset (&self->entries); // If out of memory a later round repairs it
     buf_trim (&self->entries, 8 * AP_PUSH_MAX);
     buf_trim (&self->scratch, 8 * AP_PUSH_MAX);
@@ -59,10 +65,10 @@ void
 ap_send_digests (ap_t *self, const ap_map_t *map, uint32_t local, node_id_t to,
                  const uint64_t digests[AP_BUCKETS])
 {
-    s_send (self, local, to,
-            PEER_MESSAGE (AP_DIGEST, .map = map->name, .partition = ap_partition (self, local),
-                          .epoch = ap_row (self, local)->epoch,
-                          .digests = bytes_of (digests, AP_DIGESTS_SIZE)));
+    ap_send (self, local, to,
+             PEER_MESSAGE (AP_DIGEST, .map = map->name, .partition = ap_partition (self, local),
+                           .epoch = ap_row (self, local)->epoch,
+                           .digests = bytes_of (digests, AP_DIGESTS_SIZE)));
 }
 
 static void
@@ -72,233 +78,25 @@ s_send_digests (ap_t *self, const ap_map_t *map, uint32_t local, node_id_t to)
 }
 
 //  ------------------------------------------------------------------------------------------------
-//  Repair: pushes whole buckets
-
-//  Records that a replica has all the data of a share. That lets a learner join, or this member drop the share.
-static void
-s_mark_complete (const ap_t *self, share_t *share, uint64_t epoch, node_id_t id)
-{
-    learner_state_t *learner = ap_learner_state (self, share, id);
-    if (learner && epoch == ap_row (self, share->store->partition)->epoch)
-        learner->complete_in = epoch;
-    if (epoch != share->leave_epoch || share->done_count == VIEW_REPS_MAX)
-        return;
-    for (unsigned index = 0; index < share->done_count; index++)
-        if (share->done[index] == id)
-            return;
-    share->done[share->done_count++] = id;
-}
-
-//  Comparisons go on after a learner has confirmed a share. They must not hide that its log is stuck.
-static void
-s_note_progress (const ap_t *self, share_t *share, node_id_t id, size_t confirmed, uint64_t now)
-{
-    learner_state_t *learner = share ? ap_learner_state (self, share, id) : NULL;
-    if (learner && learner->complete_in != ap_row (self, share->store->partition)->epoch) {
-        learner->heard_at = now;
-        learner->bytes += confirmed;
-    }
-}
-
-static share_t *
-s_job_share (const ap_t *self, const job_t *job)
-{
-    const part_t *row = ap_row (self, job->local);
-    return part_role (row, job->to) == ROLE_NONE ? NULL : self->maps[job->map]->shares[job->local];
-}
-
-job_t *
-ap_find_job (ap_t *self, node_id_t to, const ap_map_t *map, uint32_t local)
-{
-    for (job_t *job = self->jobs; job < self->jobs + AP_JOBS_MAX; job++)
-        if (job->to == to && job->map == map->number && job->local == local)
-            return job;
-    return NULL;
-}
-
-static void
-s_end_job (ap_t *self, job_t *job)
-{
-    if (job->has_ignored_digests && s_job_share (self, job))
-        s_send (self, job->local, job->to,
-                PEER_MESSAGE (AP_DIGEST_PLEASE, .map = self->maps[job->map]->name,
-                              .partition = ap_partition (self, job->local)));
-    job->to = 0;
-}
-
-static void
-s_give_up_job (ap_t *self, job_t *job)
-{
-    share_t *share = s_job_share (self, job);
-    learner_state_t *learner = share ? ap_learner_state (self, share, job->to) : NULL;
-    if (learner)
-        learner->failed_in = job->epoch;
-    s_end_job (self, job);
-}
-
-typedef struct {
-    ap_t *ap;
-    uint64_t mask, wall;
-    uint64_t end;   // Entries from this position on are left out
-    uint64_t first; // The lowest position of an entry that is to be sent
-    size_t room;    // For values
-    bool is_too_large;
-} s_fill_t;
-
-static void
-s_fill_one (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
-{
-    s_fill_t *fill = arg;
-    ap_record_t record;
-    (void) slot;
-    if (!(fill->mask >> ap_bucket (hash) & 1) || index_position (hash) >= fill->end
-        || !record_of (entry, &record))
-        return;
-    if (!(record.flags & (AP_DEAD | AP_OVER)) && !record_alive (&record, fill->wall)) {
-        record.flags |= AP_OVER;
-        record.value = bytes_of (NULL, 0);
-    }
-    if (index_position (hash) < fill->first)
-        fill->first = index_position (hash);
-    fill->is_too_large |= record.value.size > fill->room;
-    if (fill->is_too_large)
-        return;
-    fill->room -= record.value.size;
-    record_encode (&fill->ap->entries, entry_key (entry), &record);
-    fill->ap->stats.repaired++;
-}
-
-//  Fills self->entries from the job's position on. Returns the position after them.
-static uint64_t
-s_fill (ap_t *self, const job_t *job, share_t *share, uint64_t now)
-{
-    uint64_t position = job->position;
-    const unsigned shift = 32 - AP_BUCKET_BITS;
-    buf_reset (&self->entries);
-    while (position < INDEX_END && self->entries.size < job->size_max && !self->entries.failed) {
-        if (!(job->mask >> (position >> shift) & 1)) {
-            position = ((position >> shift) + 1) << shift;
-            continue;
-        }
-        const size_t before = self->entries.size;
-        const uint64_t repaired = self->stats.repaired;
-        s_fill_t fill = { self, job->mask, ap_wall (self, now), INDEX_END, INDEX_END, S_LARGE, false };
-        const uint64_t next = index_visit (&share->store->index, position, s_fill_one, &fill);
-        if (!fill.is_too_large) {
-            position = next;
-            continue;
-        }
-        //  Large values travel one at a time, so that they neither fill the send queue nor hold up the log.
-        self->entries.size = before;
-        self->stats.repaired = repaired;
-        if (before)
-            return position;
-        fill = (s_fill_t) { self, job->mask, fill.wall, fill.first + 1, INDEX_END, SIZE_MAX, false };
-        (void) index_visit (&share->store->index, position, s_fill_one, &fill);
-        return fill.end;
-    }
-    return position;
-}
-
-//  Sends the next entries, or ends the job.
-static void
-s_continue_job (ap_t *self, job_t *job, uint64_t now)
-{
-    share_t *share = s_job_share (self, job);
-    if (!share) {
-        s_end_job (self, job);
-        return;
-    }
-    job->next = s_fill (self, job, share, now);
-    job->size = self->entries.size;
-    job->sent_at = job->probed_at = now;
-    job->probe = 0;
-    job->tries++;
-    job->number = ++self->number;
-    if (self->entries.failed) { // Retry later
-        buf_reset (&self->entries);
-        return;
-    }
-    if (self->entries.size == 0) {
-        s_mark_complete (self, share, job->epoch, job->to);
-        s_end_job (self, job);
-        return;
-    }
-    s_send_push (self, self->maps[job->map], job->local, job->to, job->number);
-    buf_reset (&self->entries);
-    buf_trim (&self->entries, 4 * AP_LEARNER_PUSH_MAX);
-}
-
-static void
-s_start_repair (ap_t *self, node_id_t to, const ap_map_t *map, uint32_t local, uint64_t epoch, uint64_t mask,
-                uint64_t now)
-{
-    if (ap_find_job (self, to, map, local))
-        return; // Already being repaired; the next round finds what remains
-    job_t *spare = NULL;
-    for (unsigned index = 0; index < AP_JOBS_MAX; index++)
-        if (self->jobs[index].to == 0)
-            spare = &self->jobs[index];
-    if (!spare)
-        return;
-    *spare = (job_t) { .to = to,
-                       .map = map->number,
-                       .local = local,
-                       .epoch = epoch,
-                       .mask = mask,
-                       .size_max = AP_PUSH_MAX,
-                       .least_delay = UINT64_MAX };
-    s_continue_job (self, spare, now);
-}
-
-static void
-s_retry_job (ap_t *self, job_t *job, uint64_t now)
-{
-    job->size_max = AP_PUSH_MAX;
-    if (job->tries >= AP_JOB_TRIES)
-        s_give_up_job (self, job); // The next round starts it again
-    else
-        s_continue_job (self, job, now);
-}
-
-//  A probe follows the push on the same connection, so if its acknowledgement comes first, the push was lost
-//  or refused (replication 26).
-static void
-s_probe_job (ap_t *self, job_t *job, uint64_t now)
-{
-    const member_t *member = view_member (self->view, job->to);
-    if (!member || member->status == MEMBER_SUSPECT
-        || now - job->sent_at > AP_JOB_PATIENCE + job->size / PEER_SLOWEST_LINK) {
-        s_give_up_job (self, job);
-        return;
-    }
-    job->probe = job->probe ? job->probe : ++self->number;
-    job->probed_at = now;
-    s_send (self, job->local, job->to,
-            PEER_MESSAGE (AP_PROBE, .partition = ap_partition (self, job->local), .number = job->probe));
-}
-
-static bool
-s_tick_jobs (ap_t *self, uint64_t now)
-{
-    bool busy = false;
-    for (unsigned index = 0; index < AP_JOBS_MAX; index++) {
-        job_t *job = &self->jobs[index];
-        if (job->to == 0)
-            continue;
-        if (job->probed_at + AP_JOB_WAIT <= now) {
-            if (self->view->level >= FEATURE_RESEND_PROBES)
-                s_probe_job (self, job, now);
-            else if (job->sent_at + AP_JOB_WAIT + job->size / PEER_SLOWEST_LINK <= now)
-                s_retry_job (self, job, now);
-        }
-        busy |= job->to != 0;
-    }
-    return busy;
-}
-
-//  ------------------------------------------------------------------------------------------------
 //  Rounds, and dropping shares
+
+void
+ap_request_round (ap_t *self, bool is_full, uint64_t now)
+{
+    self->round_again = self->in_round;
+    self->round_at = now;
+    if (is_full)
+        self->full_round_at = now;
+}
+
+static void
+s_begin_round (ap_t *self, uint64_t now)
+{
+    self->in_round = true;
+    self->is_full_round = self->full_round_at <= now;
+    if (self->is_full_round)
+        self->full_round_at = UINT64_MAX; // The interval begins when this round ends
+}
 
 static void
 s_round_step (ap_t *self, uint64_t now)
@@ -308,14 +106,18 @@ s_round_step (ap_t *self, uint64_t now)
     for (; self->round_share < all && shares && steps; self->round_share++, steps--) {
         ap_map_t *map = self->maps[self->round_share / self->local_partitions];
         uint32_t local = (uint32_t) (self->round_share % self->local_partitions);
-        if (!map->shares[local] || ap_listed (self, local) != 2)
+        share_t *share = map->shares[local];
+        const part_t *row = ap_row (self, local);
+        if (!share || ap_listed (self, local) != 2
+            || (!self->is_full_round && share->compared_in == row->epoch))
             continue;
+        share->compared_in = row->epoch;
         node_id_t ids[VIEW_REPS_MAX + 1];
         unsigned count = s_other_replicas (self, local, ids);
-        //  A learner would fetch the same entries from every replica that sent it digests.
-        const part_t *row = ap_row (self, local);
+        //  A learner would fetch the same entries again for each further digest, whichever replica sent it.
         for (unsigned index = 0; index < count; index++)
-            if (ids[index] != row->learner || row->primary == self->id)
+            if (ids[index] != row->learner
+                || (row->primary == self->id && !ap_find_job (self, row->learner, map, local)))
                 s_send_digests (self, map, local, ids[index]);
         shares--;
     }
@@ -323,7 +125,9 @@ s_round_step (ap_t *self, uint64_t now)
         return;
     self->round_share = 0;
     self->in_round = false;
-    self->round_at = self->round_again ? now : now + self->config.round;
+    if (self->full_round_at == UINT64_MAX)
+        self->full_round_at = now + self->config.round;
+    self->round_at = self->round_again ? now : self->full_round_at;
     self->round_again = false;
 }
 
@@ -386,11 +190,11 @@ s_leave_step (ap_t *self, uint64_t now)
 uint64_t
 ap_sync_tick (ap_t *self, uint64_t now)
 {
-    bool busy = s_tick_jobs (self, now);
+    bool busy = ap_tick_jobs (self, now);
     if (self->leaving)
         s_leave_step (self, now);
     if (!self->in_round && self->round_at <= now)
-        self->in_round = true;
+        s_begin_round (self, now);
     if (self->in_round)
         s_round_step (self, now);
     if (busy || self->in_round)
@@ -420,7 +224,7 @@ static void
 s_answer (ap_t *self, node_id_t to, const ap_map_t *map, uint32_t local)
 {
     if (self->entries.size && !self->entries.failed)
-        s_send_push (self, map, local, to, 0);
+        ap_send_push (self, map, local, to, 0);
     buf_reset (&self->entries);
     buf_trim (&self->entries, 8 * AP_PUSH_MAX);
 }
@@ -478,46 +282,14 @@ s_pushed (ap_t *self, node_id_t from, const ap_push_msg_t *push, uint64_t now)
         return true;
     //  A former replica drops its entries once they are acknowledged, so it must first count its lost writes.
     //  An in-sync replica need not wait for that, and on hot keys it would never get past it.
-    if (!has_lost || part_has (ap_row (self, local), from))
-        s_send (self, local, from, PEER_MESSAGE (AP_ACK, .number = push->number));
+    const part_t *row = ap_row (self, local);
+    //  If a learner waited for its disk after every push, a slow one would hold up the rebuild for many minutes.
+    const bool confirms = row->learner != self->id || self->view->level < FEATURE_AP_LEARNERS;
+    if (!has_lost || part_has (row, from))
+        s_transmit (self, local, from, PEER_MESSAGE (AP_ACK, .number = push->number), confirms);
     //  A learner ignores its primary's digests while it is sending entries of its own.
     const ap_map_t *map = ap_map (self, push->map, false);
-    s_note_progress (self, map ? map->shares[local] : NULL, from, 0, now);
-    return true;
-}
-
-//  A job has one push in flight, so a distant learner or a slow disk would make a rebuild crawl. Pushes grow
-//  while that hardly delays their acknowledgements. On a thin link it does, and they stay small.
-static void
-s_adapt_push_size (job_t *job, uint64_t delay)
-{
-    if (delay < job->least_delay)
-        job->least_delay = delay;
-    if (2 * delay < 3 * job->least_delay)
-        job->size_max *= job->size_max < AP_LEARNER_PUSH_MAX ? 2 : 1;
-    else if (job->size_max > AP_PUSH_MAX)
-        job->size_max /= 2;
-}
-
-static bool
-s_acked (ap_t *self, node_id_t from, const ap_ack_msg_t *ack, uint64_t now)
-{
-    for (unsigned index = 0; ack->number && index < AP_JOBS_MAX; index++) {
-        job_t *job = &self->jobs[index];
-        if (job->to == from && job->probe == ack->number) {
-            s_retry_job (self, job, now);
-            break;
-        }
-        if (job->to != from || job->number != ack->number)
-            continue;
-        s_note_progress (self, s_job_share (self, job), from, job->size, now);
-        if (from == ap_row (self, job->local)->learner)
-            s_adapt_push_size (job, now - job->sent_at);
-        job->position = job->next;
-        job->tries = 0;
-        s_continue_job (self, job, now);
-        break;
-    }
+    ap_note_progress (self, map ? map->shares[local] : NULL, from, 0, now);
     return true;
 }
 
@@ -532,8 +304,8 @@ s_probed (ap_t *self, node_id_t from, const ap_probe_msg_t *probe)
 {
     if (!s_owns (self, probe->partition))
         return false;
-    s_send (self, (uint32_t) probe->partition / self->config.actors, from,
-            PEER_MESSAGE (AP_ACK, .number = probe->number));
+    ap_send (self, (uint32_t) probe->partition / self->config.actors, from,
+             PEER_MESSAGE (AP_ACK, .number = probe->number));
     return true;
 }
 
@@ -546,11 +318,13 @@ s_digested (ap_t *self, node_id_t from, const ap_digest_msg_t *digest)
     if (!s_is_ap (self, digest->map) || !ap_listed (self, local))
         return true;
     ap_map_t *map = ap_map (self, digest->map, false);
-    const share_t *share = map ? map->shares[local] : NULL;
+    share_t *share = map ? map->shares[local] : NULL;
     uint64_t mask = 0;
     for (unsigned bucket = 0; bucket < AP_BUCKETS; bucket++)
         if (bytes_load8 (digest->digests.data + 8 * bucket) != (share ? share->digests[bucket] : 0))
             mask |= UINT64_C (1) << bucket;
+    if (share && mask == 0 && part_has (ap_row (self, local), from))
+        ap_forget_own_writes (self, share);
     //  A member that is dropping the share, or a learner's primary, needs a reply even if there is no difference.
     const part_t *row = ap_row (self, local);
     if (mask == 0 && part_role (row, from) != ROLE_NONE && row->learner != self->id)
@@ -558,15 +332,15 @@ s_digested (ap_t *self, node_id_t from, const ap_digest_msg_t *digest)
     //  These digests do not cover our pushes in transit, so a pull would fetch our own entries back.
     job_t *job = share && self->view->level >= FEATURE_RESEND_PROBES ? ap_find_job (self, from, map, local)
                                                                      : NULL;
-    if (job && s_job_share (self, job)) {
+    if (job && ap_job_share (self, job)) {
         job->has_ignored_digests = true;
         return true;
     }
     //  This member cannot vouch for an epoch that it has not seen, because an earlier one may take its share away.
     const uint64_t epoch = digest->epoch < row->epoch ? digest->epoch : row->epoch;
-    s_send (self, local, from,
-            PEER_MESSAGE (AP_PULL, .map = digest->map, .partition = digest->partition, .epoch = epoch,
-                          .buckets = mask));
+    ap_send (self, local, from,
+             PEER_MESSAGE (AP_PULL, .map = digest->map, .partition = digest->partition, .epoch = epoch,
+                           .buckets = mask));
     return true;
 }
 
@@ -592,13 +366,13 @@ s_pulled (ap_t *self, node_id_t from, const ap_pull_msg_t *pull, uint64_t now)
     share_t *share = map ? map->shares[local] : NULL;
     if (!share || part_role (ap_row (self, local), from) == ROLE_NONE)
         return true;
-    s_note_progress (self, share, from, 0, now);
+    ap_note_progress (self, share, from, 0, now);
     if (share->old)
         ap_hand_over_share (self, map, local); // Another copy lives
     else if (pull->buckets)
-        s_start_repair (self, from, map, local, pull->epoch, pull->buckets, now);
+        ap_start_repair (self, from, map, local, pull->epoch, pull->buckets, now);
     else
-        s_mark_complete (self, share, pull->epoch, from);
+        ap_mark_complete (self, share, pull->epoch, from);
     return true;
 }
 
@@ -613,7 +387,7 @@ ap_peer (ap_t *self, node_id_t from, peer_type_t type, mp_reader_t *reader, uint
         return whole;
     }
     bool sound = type == PEER_AP_PUSH            ? s_pushed (self, from, &message.ap_push, now)
-                 : type == PEER_AP_ACK           ? s_acked (self, from, &message.ap_ack, now)
+                 : type == PEER_AP_ACK           ? ap_acked (self, from, &message.ap_ack, now)
                  : type == PEER_AP_PROBE         ? s_probed (self, from, &message.ap_probe)
                  : type == PEER_AP_DIGEST_PLEASE ? s_asked_for_digests (self, from, &message.ap_digest_please)
                  : type == PEER_AP_DIGEST        ? s_digested (self, from, &message.ap_digest)

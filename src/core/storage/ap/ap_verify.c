@@ -88,6 +88,5 @@ ap_scrub_range (ap_t *self, uint32_t local, uint64_t low, uint64_t high, uint64_
                 at = index_visit (&share->store->index, at, s_scrub_record, &walk);
         }
     }
-    self->round_at = now;
-    self->round_again = self->in_round;
+    ap_request_round (self, true, now);
 }

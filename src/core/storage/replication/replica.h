@@ -333,6 +333,9 @@ replica_learn_lock (storage_t *self, partition_t *part, const lock_change_t *cha
 //  Creates their state when the first is declared. False: out of memory.
 bool
 replica_ap_prepare (storage_t *self, const view_t *view);
+//  Keeps `zgrid safe` waiting while this member may have the only copy of AP writes.
+void
+replica_ap_review_alarm (storage_t *self);
 //  After storage_join: what was read back gets its connections.
 void
 replica_ap_join (storage_t *self);

@@ -62,10 +62,9 @@ s_release (storage_t *self, uint64_t batch)
 //  A former replica drops its entries once the others confirm that they have them. It may have the only copy
 //  on disk, so a confirmation waits until this member's entries are on disk too.
 static void
-s_send (void *arg, node_id_t to, uint32_t actor, const peer_message_t *message)
+s_send (void *arg, node_id_t to, uint32_t actor, const peer_message_t *message, bool confirms)
 {
     storage_t *self = arg;
-    bool confirms = message->type == PEER_AP_ACK || message->type == PEER_AP_PULL;
     if (confirms && self->config.durable == DURABLE_ALWAYS && s_queue (self)->commit < self->logs.ap_batch
         && !LEFT_OUT (ap_confirmed)) {
         s_hold (self, to, actor, message);
@@ -143,6 +142,15 @@ replica_ap_prepare (storage_t *self, const view_t *view)
     for (uint32_t at = 0; at < view->maps_count; at++)
         declared = declared || view->maps[at].mode == MAP_AP;
     return !declared || self->ap || s_begin (self, view->seed);
+}
+
+void
+replica_ap_review_alarm (storage_t *self)
+{
+    const bool is_stranded = ap_has_stranded_writes (self->ap);
+    if (is_stranded && !self->alarms.list[FINDING_AP_STRANDED - ALARM_FIRST].stands)
+        alarms_raise (&self->alarms, FINDING_AP_STRANDED, 0, 0, bytes_str (""), self->cluster.now);
+    alarms_stand (&self->alarms, FINDING_AP_STRANDED, is_stranded);
 }
 
 //  ------------------------------------------------------------------------------------------------

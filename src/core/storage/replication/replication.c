@@ -322,7 +322,11 @@ uint64_t
 storage_replicate (storage_t *self, uint64_t now)
 {
     uint64_t locks = replica_lock_tick (self, now), barrier = barrier_tick (self, now);
-    uint64_t ap = self->ap ? ap_tick (self->ap, now) : UINT64_MAX;
+    uint64_t ap = UINT64_MAX;
+    if (self->ap) {
+        ap = ap_tick (self->ap, now);
+        replica_ap_review_alarm (self);
+    }
     ap = ap < locks ? ap : locks;
     ap = ap < barrier ? ap : barrier;
     if (now >= self->replication->commit_waits.stalls_at) {

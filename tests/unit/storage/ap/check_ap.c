@@ -408,7 +408,8 @@ TEST (digests_that_arrive_during_a_repair_are_requested_again)
     ap_net.bandwidth = PEER_SLOWEST_LINK;
     for (uint32_t index = 0; index < 2; index++) {
         ap_net.nodes[index].ap->config.round = 3600000;
-        ap_net.nodes[index].ap->round_at = ap_net.now + UINT64_C (300) * index;
+        ap_net.nodes[index].ap->round_at = ap_net.nodes[index].ap->full_round_at = ap_net.now
+                                                                                   + UINT64_C (300) * index;
     }
     ap_net_run (5000);
     ap_net_expect (0, "lone", "value");

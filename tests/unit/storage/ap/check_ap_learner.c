@@ -204,3 +204,71 @@ TEST_LOOP (a_former_replica_keeps_its_entries_for_a_while_if_none_has_replaced_i
     ck_assert (_i || s_sent () == sent);
     ap_net_stop ();
 }
+
+TEST (a_large_value_in_transit_counts_as_progress)
+{
+    s_start (12, VIEW_LEVEL, 1, 10000000);
+    ap_net.bandwidth = PEER_SLOWEST_LINK;
+    s_add_learner ();
+    ck_assert (!s_await (2000));
+    const uint64_t bytes = s_progress ().bytes;
+    ck_assert (!s_await (2000));
+    ck_assert_uint_gt (s_progress ().bytes, bytes);
+    ck_assert (s_await (10000));
+    ap_net_stop ();
+}
+
+TEST (without_probes_pushes_that_share_a_slow_link_are_not_resent)
+{
+    s_start (13, FEATURE_RESEND_PROBES - 1, 1000, 2000);
+    const uint64_t before = s_sent ();
+    ap_net.bandwidth = PEER_SLOWEST_LINK / 3;
+    s_add_learner ();
+    ck_assert (s_await (20000));
+    ck_assert (!s_progress ().has_failed);
+    ck_assert_uint_le (s_sent () - before, 1100);
+    ap_net_stop ();
+}
+
+TEST (a_view_starts_comparisons_only_where_it_has_changed_something)
+{
+    s_start (14, VIEW_LEVEL, 100, 100);
+    ap_net_run (2000); // Until the regular round has compared every share
+    uint64_t carried[2];
+    for (int has_returned = 0; has_returned < 2; has_returned++) {
+        const uint64_t before = ap_net.carried;
+        ap_net.view->parts[0].epoch++;
+        view_member (ap_net.view, BACKUP + 1)->generation += (uint64_t) has_returned;
+        ap_net_give_view (PRIMARY);
+        ap_net_run (100);
+        carried[has_returned] = ap_net.carried - before;
+    }
+    ck_assert_uint_gt (carried[0], 0);
+    ck_assert_uint_eq (carried[1], AP_PARTITIONS * carried[0]);
+    ap_net_stop ();
+}
+
+//  The backup accepts a write while it is cut off. It returns as no replica, or as a learner that then joins.
+TEST_LOOP (writes_of_a_member_that_was_cut_off_are_stranded_until_a_replica_has_them, 0, 2)
+{
+    s_start (15, VIEW_LEVEL, 100, 100);
+    ap_net_cut (PRIMARY, BACKUP, true);
+    ap_net_put (BACKUP, "late", "only here");
+    for (uint32_t partition = 0; partition < AP_PARTITIONS; partition++)
+        ap_net_set_reps (partition, &(node_id_t) { PRIMARY + 1 }, 1);
+    s_new_epoch (_i ? BACKUP + 1 : 0);
+    ap_net_give_view (BACKUP);
+    for (uint32_t partition = 0; _i && partition < AP_PARTITIONS; partition++)
+        ap_net_set_reps (partition, (node_id_t[]) { PRIMARY + 1, BACKUP + 1 }, 2);
+    s_new_epoch (0);
+    ap_net_give_view (PRIMARY);
+    ap_net_give_view (BACKUP);
+    ap_net_run (5000);
+    ck_assert (ap_has_stranded_writes (ap_net.nodes[BACKUP].ap));
+    ap_net_cut (PRIMARY, BACKUP, false);
+    for (int step = 0; step < 1000 && ap_has_stranded_writes (ap_net.nodes[BACKUP].ap); step++)
+        ap_net_run (5);
+    ck_assert (!ap_has_stranded_writes (ap_net.nodes[BACKUP].ap));
+    ap_net_expect (PRIMARY, "late", "only here");
+    ap_net_stop ();
+}
