@@ -123,7 +123,8 @@ s_find_stranded_shares (ap_t *self)
             share_t *share = map->shares[local];
             if (!share || !share->has_own_writes)
                 continue;
-            //  Nobody could confirm the writes of a sole replica, or those to a map that is no longer declared.
+            //  Nobody could confirm the writes of a sole replica, or those to a map that is no longer
+            //  declared.
             const bool is_in_sync = ap_listed (self, local) == 2;
             if (share->is_stranded
                 && ((is_in_sync && ap_row (self, local)->reps_count == 1)
@@ -131,17 +132,11 @@ s_find_stranded_shares (ap_t *self)
                 ap_forget_own_writes (self, share);
             else if (!share->is_stranded && !is_in_sync && view_map (self->view, map->name)->mode == MAP_AP) {
                 share->is_stranded = true;
+                share->stranded_in = ap_row (self, local)->epoch;
                 self->stranded++;
             }
         }
     }
-}
-
-void
-ap_forget_own_writes (ap_t *self, share_t *share)
-{
-    self->stranded -= share->is_stranded;
-    share->has_own_writes = share->is_stranded = false;
 }
 
 bool
@@ -173,7 +168,8 @@ ap_set_view (ap_t *self, const view_t *view, uint64_t now)
         s_review_stale_shares (self, first, now);
     s_drop_reverted_maps (self);
     s_find_stranded_shares (self);
-    //  A rebuild takes a few views for each partition, and comparing all shares after each would flood the links.
+    //  A rebuild takes a few views for each partition, and comparing all shares after each would flood the
+    //  links.
     const uint64_t checksum = s_view_checksum (view);
     ap_request_round (self, checksum != self->view_checksum, now);
     self->view_checksum = checksum;

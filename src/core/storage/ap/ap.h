@@ -35,9 +35,11 @@ typedef struct {
     void *arg;
     //  Sends a message to a member's storage actor. It may be lost. One that `confirms` entries must not
     //  leave before they are as durable as an acknowledged write.
-    void (*send) (void *arg, node_id_t to, uint32_t actor, const peer_message_t *message, bool confirms);
+    void (*send) (void *arg, node_id_t to, uint32_t actor, const peer_message_t *message,
+                  bool confirms);
     //  Makes room for so much more in a local partition. May be NULL.
-    room_verdict_t (*room) (void *arg, uint32_t local, uint64_t entries, uint64_t bytes, ap_change_t change, uint64_t now);
+    room_verdict_t (*room) (void *arg, uint32_t local, uint64_t entries, uint64_t bytes, ap_change_t change,
+                            uint64_t now);
     //  The buffer for a record about a partition for the disk (data/journal_files/journal_block.h). NULL: it
     //  takes no changes now; with `must` it takes this one anyway, unless it has failed. The function is NULL
     //  if nothing is kept.

@@ -51,7 +51,7 @@ typedef struct {
 //  What a primary knows about a learner's copy of a share.
 typedef struct {
     node_id_t id;
-    uint64_t complete_in, failed_in; // The epochs in which it confirmed the share, and in which a repair failed
+    uint64_t complete_in, failed_in; // The epochs of its confirmation, and of a failed repair
     uint64_t heard_at;
     uint64_t bytes; // Of the pushes that it has acknowledged
 } learner_state_t;
@@ -70,6 +70,7 @@ typedef struct share {
     uint64_t compared_in; // The epoch in which a round last sent its digests
     bool has_own_writes;  // It has accepted writes since another replica was last known to have them all
     bool is_stranded;     // It had such writes while this member was not an in-sync replica
+    uint64_t stranded_in; // The epoch in which it found that out
     //  When this member is no longer a replica
     uint64_t leave_epoch; // Epoch of the row that `done` refers to
     uint64_t leave_request_at;
@@ -195,6 +196,26 @@ ap_listed (const ap_t *self, uint32_t local)
     return role == ROLE_NONE ? 0 : role == ROLE_LEARNER ? 1 : 2;
 }
 
+//  Notes that the share's own writes need no longer be waited for.
+static inline void
+ap_forget_own_writes (ap_t *self, share_t *share)
+{
+    self->stranded -= share->is_stranded;
+    share->has_own_writes = share->is_stranded = false;
+}
+
+//  Returns NULL unless that member is the learner of the share's partition.
+static inline learner_state_t *
+ap_learner_state (const ap_t *self, share_t *share, node_id_t id)
+{
+    const part_t *row = ap_row (self, share->store->partition);
+    if (!id || id != row->learner)
+        return NULL;
+    if (share->learner.id != id)
+        share->learner = (learner_state_t) { .id = id };
+    return &share->learner;
+}
+
 //  ap_maps.c: finds a map, or creates it if `make`. NULL: not found, too many maps, or out of memory.
 ap_map_t *
     ap_map (ap_t *self, bytes_t name, bool make);
@@ -265,8 +286,8 @@ ap_record_t
     record_bury (const ap_t *self, const ap_record_t *present, uint64_t destroyed);
 //  Asks whether the node's limits allow storing it there.
 room_verdict_t
-record_make_room (const ap_t *self, const share_t *share, const ap_record_t *record, const lookup_t *place, ap_change_t change,
-                 uint64_t now);
+record_make_room (const ap_t *self, const share_t *share, const ap_record_t *record, const lookup_t *place,
+                  ap_change_t change, uint64_t now);
 typedef enum {
     MERGE_REFUSED, // To be sent again later
     MERGE_KNOWN,   // Accepted, or already superseded here
@@ -303,17 +324,22 @@ ap_send_digests (ap_t *self, const ap_map_t *map, uint32_t local, node_id_t to,
 //  Begins a round as soon as possible. Only a full one includes the partitions whose epoch has not changed.
 void
 ap_request_round (ap_t *self, bool is_full, uint64_t now);
+
+//  ap_repair.c --------------------------------------------------
+//  Sends nothing to a SUSPECT member. ap_port_t explains `confirms`.
+void
+ap_transmit (ap_t *self, uint32_t local, node_id_t to, const peer_message_t *message, bool confirms);
+//  The same, with `confirms` set for AP_ACK and AP_PULL.
 void
 ap_send (ap_t *self, uint32_t local, node_id_t to, const peer_message_t *message);
 //  Sends self->entries.
 void
 ap_send_push (ap_t *self, const ap_map_t *map, uint32_t local, node_id_t to, uint64_t number);
-
-//  ap_repair.c --------------------------------------------------
 //  Returns NULL if this share is not being repaired at that member.
 job_t *
 ap_find_job (ap_t *self, node_id_t to, const ap_map_t *map, uint32_t local);
-//  Records that a replica has all the data of a share. That lets a learner join, or this member drop the share.
+//  Records that a replica has all the data of a share. That lets a learner join, or this member drop the
+//  share.
 void
 ap_mark_complete (ap_t *self, share_t *share, uint64_t epoch, node_id_t id);
 //  Comparisons go on after a learner has confirmed a share. They must not hide that its log is stuck.
@@ -328,14 +354,6 @@ bool
 ap_tick_jobs (ap_t *self, uint64_t now);
 bool
 ap_acked (ap_t *self, node_id_t from, const ap_ack_msg_t *ack, uint64_t now);
-
-//  ap.c: notes that the share's own writes need no longer be waited for.
-void
-ap_forget_own_writes (ap_t *self, share_t *share);
-
-//  ap_learner.c: returns NULL unless that member is the learner of the share's partition.
-learner_state_t *
-ap_learner_state (const ap_t *self, share_t *share, node_id_t id);
 
 //  ap_tombstones.c: writes some of the missing tombstones. Returns true if there are more.
 bool

@@ -5,17 +5,6 @@
 #include "protocol/feature.h"
 #include "ap_impl.h"
 
-learner_state_t *
-ap_learner_state (const ap_t *self, share_t *share, node_id_t id)
-{
-    const part_t *row = ap_row (self, share->store->partition);
-    if (!id || id != row->learner)
-        return NULL;
-    if (share->learner.id != id)
-        share->learner = (learner_state_t) { .id = id };
-    return &share->learner;
-}
-
 //  Returns NULL if the learner needs nothing of this map. It would ignore one that the view does not declare.
 static share_t *
 s_needed_share (const ap_t *self, const ap_map_t *map, uint32_t local)
@@ -33,7 +22,8 @@ s_is_repairing (const ap_t *self, node_id_t learner)
     return false;
 }
 
-//  A large value can take minutes, and is acknowledged only as a whole. This assumes the slowest speed for it.
+//  A large value can take minutes, and is acknowledged only as a whole. This assumes the slowest speed for
+//  it.
 static uint64_t
 s_bytes_in_transit (ap_t *self, node_id_t learner, const share_t *share, uint64_t now)
 {

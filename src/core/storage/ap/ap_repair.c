@@ -1,5 +1,5 @@
-//  ap_repair: sends another replica the buckets that it has asked for, one acknowledged push at a time. The rounds
-//  that find the differences are in ap_sync.c.
+//  ap_repair: sends another replica the buckets that it has asked for, one acknowledged push at a time. The
+//  rounds that find the differences are in ap_sync.c.
 //  SPDX-License-Identifier: MPL-2.0
 #include "protocol/feature.h"
 #include "ap_impl.h"
@@ -7,9 +7,32 @@
 #define S_LARGE (8 * AP_PUSH_MAX) // Bytes of values in one bucket of the index that are not sent together
 
 void
+ap_transmit (ap_t *self, uint32_t local, node_id_t to, const peer_message_t *message, bool confirms)
+{
+    const member_t *member = view_member (self->view, to);
+    if (member && member->actors && member->status != MEMBER_SUSPECT)
+        self->port.send (self->port.arg, to, ap_partition (self, local) % member->actors, message, confirms);
+}
+
+void
+ap_send (ap_t *self, uint32_t local, node_id_t to, const peer_message_t *message)
+{
+    ap_transmit (self, local, to, message, message->type == PEER_AP_ACK || message->type == PEER_AP_PULL);
+}
+
+void
+ap_send_push (ap_t *self, const ap_map_t *map, uint32_t local, node_id_t to, uint64_t number)
+{
+    bytes_t entries = buf_bytes (&self->entries);
+    ap_send (self, local, to, PEER_MESSAGE (AP_PUSH, .number = number, .map = map->name, .entries = entries));
+}
+
+void
 ap_mark_complete (ap_t *self, share_t *share, uint64_t epoch, node_id_t id)
 {
-    if (share->is_stranded && part_has (ap_row (self, share->store->partition), id))
+    //  A repair from before this member was cut off covers only the buckets that differed then.
+    if (share->is_stranded && epoch >= share->stranded_in
+        && part_has (ap_row (self, share->store->partition), id))
         ap_forget_own_writes (self, share);
     learner_state_t *learner = ap_learner_state (self, share, id);
     if (learner && epoch == ap_row (self, share->store->partition)->epoch)
@@ -132,7 +155,8 @@ s_fill (ap_t *self, const job_t *job, share_t *share, uint64_t now)
     return position;
 }
 
-//  Without probes, a push is taken for lost once the slowest link would have carried it and those ahead of it.
+//  Without probes, a push is taken for lost once the slowest link would have carried it and those ahead of
+//  it.
 static uint64_t
 s_resend_wait (const ap_t *self, const job_t *job)
 {
@@ -162,7 +186,7 @@ s_continue_job (ap_t *self, job_t *job, uint64_t now)
         buf_reset (&self->entries);
         return;
     }
-    //  A learner acknowledges pushes before they are on its disk, but not so a probe.
+    //  A learner acknowledges pushes at once, but answers a probe only when they are on its disk.
     if (self->entries.size == 0 && !job->is_confirmed && ap_learner_state (self, share, job->to)
         && self->view->level >= FEATURE_AP_LEARNERS) {
         ap_send (
@@ -253,8 +277,8 @@ ap_tick_jobs (ap_t *self, uint64_t now)
     return busy;
 }
 
-//  A job has one push in flight, so a distant learner would make a rebuild crawl. Pushes grow
-//  while that hardly delays their acknowledgements. On a thin link it does, and they stay small.
+//  A job has one push in flight, so a distant learner would make a rebuild crawl. Pushes grow while that
+//  hardly delays their acknowledgements. On a thin link it does, and they stay small.
 static void
 s_adapt_push_size (job_t *job, uint64_t delay)
 {

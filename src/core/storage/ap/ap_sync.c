@@ -9,27 +9,6 @@
 #define S_LEAVE_STEPS 4096 // Slots searched for shares to be dropped
 #define S_LEAVE_TICK 100
 
-static void
-s_transmit (ap_t *self, uint32_t local, node_id_t to, const peer_message_t *message, bool confirms)
-{
-    const member_t *member = view_member (self->view, to);
-    if (member && member->actors && member->status != MEMBER_SUSPECT)
-        self->port.send (self->port.arg, to, ap_partition (self, local) % member->actors, message, confirms);
-}
-
-void
-ap_send (ap_t *self, uint32_t local, node_id_t to, const peer_message_t *message)
-{
-    s_transmit (self, local, to, message, message->type == PEER_AP_ACK || message->type == PEER_AP_PULL);
-}
-
-void
-ap_send_push (ap_t *self, const ap_map_t *map, uint32_t local, node_id_t to, uint64_t number)
-{
-    bytes_t entries = buf_bytes (&self->entries);
-    ap_send (self, local, to, PEER_MESSAGE (AP_PUSH, .number = number, .map = map->name, .entries = entries));
-}
-
 //  All other replicas of the partition, including learners. Returns their number.
 static unsigned
 s_other_replicas (const ap_t *self, uint32_t local, node_id_t *ids)
@@ -155,8 +134,8 @@ s_leave (ap_t *self, ap_map_t *map, uint32_t local, uint64_t now)
     }
     if (ask)
         share->leave_request_at = now + AP_LEAVE_ASK;
-    //  If a replica is missing, this member will probably become the learner, and then need only the difference.
-    //  The share gets no deletions meanwhile, so it must not stay for long.
+    //  If a replica is missing, this member will probably become the learner, and then need only the
+    //  difference. The share gets no deletions meanwhile, so it must not stay for long.
     if (!share->keep_until)
         share->keep_until = now + ap_patience (self);
     bool is_needed = row->reps_count < view_copies (self->view) && now < share->keep_until;
@@ -229,8 +208,8 @@ s_answer (ap_t *self, node_id_t to, const ap_map_t *map, uint32_t local)
     buf_trim (&self->entries, 8 * AP_PUSH_MAX);
 }
 
-//  Merges one entry of a push. If it loses to the local one, the sender receives that, so that it can count its
-//  lost write.
+//  Merges one entry of a push. If it loses to the local one, the sender receives that, so that it can count
+//  its lost write.
 static merge_t
 s_merge_entry (ap_t *self, node_id_t from, bytes_t name, bytes_t key, ap_record_t *record, uint64_t now)
 {
@@ -283,10 +262,11 @@ s_pushed (ap_t *self, node_id_t from, const ap_push_msg_t *push, uint64_t now)
     //  A former replica drops its entries once they are acknowledged, so it must first count its lost writes.
     //  An in-sync replica need not wait for that, and on hot keys it would never get past it.
     const part_t *row = ap_row (self, local);
-    //  If a learner waited for its disk after every push, a slow one would hold up the rebuild for many minutes.
+    //  If a learner waited for its disk after every push, a slow one would hold up the rebuild for many
+    //  minutes.
     const bool confirms = row->learner != self->id || self->view->level < FEATURE_AP_LEARNERS;
     if (!has_lost || part_has (row, from))
-        s_transmit (self, local, from, PEER_MESSAGE (AP_ACK, .number = push->number), confirms);
+        ap_transmit (self, local, from, PEER_MESSAGE (AP_ACK, .number = push->number), confirms);
     //  A learner ignores its primary's digests while it is sending entries of its own.
     const ap_map_t *map = ap_map (self, push->map, false);
     ap_note_progress (self, map ? map->shares[local] : NULL, from, 0, now);
@@ -325,7 +305,8 @@ s_digested (ap_t *self, node_id_t from, const ap_digest_msg_t *digest)
             mask |= UINT64_C (1) << bucket;
     if (share && mask == 0 && part_has (ap_row (self, local), from))
         ap_forget_own_writes (self, share);
-    //  A member that is dropping the share, or a learner's primary, needs a reply even if there is no difference.
+    //  A member that is dropping the share, or a learner's primary, needs a reply even if there is no
+    //  difference.
     const part_t *row = ap_row (self, local);
     if (mask == 0 && part_role (row, from) != ROLE_NONE && row->learner != self->id)
         return true;
@@ -336,7 +317,8 @@ s_digested (ap_t *self, node_id_t from, const ap_digest_msg_t *digest)
         job->has_ignored_digests = true;
         return true;
     }
-    //  This member cannot vouch for an epoch that it has not seen, because an earlier one may take its share away.
+    //  This member cannot vouch for an epoch that it has not seen, because an earlier one may take its share
+    //  away.
     const uint64_t epoch = digest->epoch < row->epoch ? digest->epoch : row->epoch;
     ap_send (self, local, from,
              PEER_MESSAGE (AP_PULL, .map = digest->map, .partition = digest->partition, .epoch = epoch,
