@@ -3,6 +3,7 @@
 #include "sim_ports.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "cluster/health/port_check.h"
 
@@ -130,9 +131,14 @@ s_announce (void *arg, const member_t *target, const char *setting, const char *
     //  A member that keeps crashing before a view lists its start is heard, yet its port is often closed.
     bool is_crashing = member_starts (&process->self) > member_starts (target) + 1
                        && member->down_at[process->slot] + PORT_CHECK_ATTEMPTS * S_TIMEOUT >= sim->now;
+    //  The view lists the ports of an earlier start while a cut hides the new one from the coordinator.
+    bool has_closed_ports = member_starts (&process->self) > member_starts (target)
+                            && process->self.actors < target->actors
+                            && s_channel (process, (uint16_t) strtoul (ports, NULL, 10)) == CHANNELS;
     TRACE (sim, "n%" PRIu32 " finds port %s (%s) of %s %s", member->process->slot, ports, setting,
            target->name, blocked ? "blocked" : "reachable again");
-    if (blocked && !is_crashing && (!blocked_at || blocked_at + PORT_CHECK_ATTEMPTS * S_TIMEOUT < sim->now))
+    if (blocked && !is_crashing && !has_closed_ports
+        && (!blocked_at || blocked_at + PORT_CHECK_ATTEMPTS * S_TIMEOUT < sim->now))
         sim_fail (sim, "I13: n%" PRIu32 " reports port %s (%s) of %s, which is not blocked",
                   member->process->slot, ports, setting, target->name);
 }
