@@ -342,7 +342,7 @@ ap_find_job (ap_t *self, node_id_t to, const ap_map_t *map, uint32_t local);
 //  share.
 void
 ap_mark_complete (ap_t *self, share_t *share, uint64_t epoch, node_id_t id);
-//  Comparisons go on after a learner has confirmed a share. They must not hide that its log is stuck.
+//  Comparisons continue after a learner has confirmed a share. They must not hide that its log is stuck.
 void
 ap_note_progress (const ap_t *self, share_t *share, node_id_t id, size_t confirmed, uint64_t now);
 share_t *

@@ -234,7 +234,7 @@ s_retry_job (ap_t *self, job_t *job, uint64_t now)
         s_continue_job (self, job, now);
         return;
     }
-    //  A replica that keeps refusing them, for example because it is full, must not block restarts for good.
+    //  A replica that keeps refusing them, for example because it is full, must not keep blocking restarts.
     share_t *share = ap_job_share (self, job);
     if (share && share->is_stranded)
         ap_forget_own_writes (self, share);

@@ -267,7 +267,7 @@ s_pushed (ap_t *self, node_id_t from, const ap_push_msg_t *push, uint64_t now)
     const bool confirms = row->learner != self->id || self->view->level < FEATURE_AP_LEARNERS;
     if (!has_lost || part_has (row, from))
         ap_transmit (self, local, from, PEER_MESSAGE (AP_ACK, .number = push->number), confirms);
-    //  A learner ignores its primary's digests while it is sending entries of its own.
+    //  A learner ignores its primary's digests while it is pushing entries to that primary.
     const ap_map_t *map = ap_map (self, push->map, false);
     ap_note_progress (self, map ? map->shares[local] : NULL, from, 0, now);
     return true;
