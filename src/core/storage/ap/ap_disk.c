@@ -147,6 +147,7 @@ ap_restore (ap_t *self, const journal_record_t *record, uint64_t now)
     bool read = true;
     if (makes) {
         share->old = self->has_old;
+        share->has_own_writes = true; // The disk does not say which entries have reached another replica
         read = s_restore_records (self, share, &reader, now);
     } else if (record->count == JOURNAL_AP_DESTROYED)
         read = s_restore_destroy (self, share, record->number, now);

@@ -230,15 +230,10 @@ static void
 s_retry_job (ap_t *self, job_t *job, uint64_t now)
 {
     job->size_max = AP_PUSH_MAX;
-    if (job->tries < AP_JOB_TRIES) {
+    if (job->tries < AP_JOB_TRIES)
         s_continue_job (self, job, now);
-        return;
-    }
-    //  A replica that keeps refusing them, for example because it is full, must not keep blocking restarts.
-    share_t *share = ap_job_share (self, job);
-    if (share && share->is_stranded)
-        ap_forget_own_writes (self, share);
-    s_give_up_job (self, job); // The next round starts it again
+    else
+        s_give_up_job (self, job); // The next round starts it again
 }
 
 //  A probe follows the push on the same connection, so if its acknowledgement comes first, the push was lost

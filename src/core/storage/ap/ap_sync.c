@@ -91,6 +91,9 @@ s_round_step (ap_t *self, uint64_t now)
             || (!self->is_full_round && share->compared_in == row->epoch))
             continue;
         share->compared_in = row->epoch;
+        //  The other replicas may have no share, in which case they would never confirm this empty one.
+        if (share->store->index.live == 0)
+            ap_forget_own_writes (self, share);
         node_id_t ids[VIEW_REPS_MAX + 1];
         unsigned count = s_other_replicas (self, local, ids);
         //  A learner would fetch the same entries again for each further digest, whichever replica sent it.
