@@ -168,6 +168,9 @@ void
     network_heal (sim_t *self);
 void
     network_cut (sim_t *self, uint32_t from, uint32_t to);
+//  Cuts a machine off from all members, in both directions.
+void
+    network_isolate (sim_t *self, uint32_t slot);
 //  Remembers who is cut off now, before that changes.
 void
     network_mark (sim_t *self);
@@ -824,6 +827,7 @@ struct sim {
     bool faults_on;
     bool is_working; // The workloads run, which they also do while a single member is sick
     uint64_t cut_until;
+    peer_type_t lost_request; // In a scenario: no request of this type reaches the coordinator
     uint32_t claims[SIM_PARTITIONS_MAX]; // Actors that call themselves primary and are not sealed
     int contested;                       // Partitions with more than one such actor
     bool failed;
@@ -894,7 +898,7 @@ typedef void (scenario_fn) (sim_t *sim, char *why, size_t size);
 scenario_fn scenario_recovery_fork, scenario_recovery_wipe, scenario_recovery_complete,
     scenario_recovery_corrupt;
 scenario_fn scenario_offer_best, scenario_offer_living, scenario_only_jumps,
-    scenario_recover_restored, scenario_new_folder;
+    scenario_recover_restored, scenario_new_folder, scenario_seal_tenure;
 
 //  sim_moves.c: in each state of a move, its source, its target and the coordinator die, stop, are cut off,
 //  one after the other.

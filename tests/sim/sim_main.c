@@ -165,8 +165,11 @@ static bool
 s_catch_mutant (command_line_t *self)
 {
     char why[300] = "";
-    if (self->runs_scenarios)
-        return scenario_run (self->search.mutant, why, sizeof why) && why[0];
+    if (self->runs_scenarios) {
+        bool has_failed = scenario_run (self->search.mutant, why, sizeof why) && why[0];
+        puts (why);
+        return has_failed;
+    }
     self->search.failures_max = 1;
     return search_run (&self->search).failures > 0;
 }

@@ -185,6 +185,15 @@ network_arrived (sim_t *self, const event_t *event)
 }
 
 void
+network_isolate (sim_t *self, uint32_t slot)
+{
+    for (uint32_t other = 0; other < self->plan.slots; other++) {
+        network_cut (self, slot, other);
+        network_cut (self, other, slot);
+    }
+}
+
+void
 network_mark (sim_t *self)
 {
     network_t *network = self->network;

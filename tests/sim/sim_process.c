@@ -483,7 +483,8 @@ process_move_disk (process_t *self)
 void
 process_ask (process_t *self, peer_type_t what, const request_msg_t *request)
 {
-    cluster_submit (self->cluster, what, request, process_local (self));
+    if (what != self->sim->lost_request)
+        cluster_submit (self->cluster, what, request, process_local (self));
     s_after (self);
 }
 

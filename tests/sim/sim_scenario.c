@@ -77,39 +77,58 @@ s_single_vote (sim_t *sim, char *why, size_t size)
         snprintf (why, size, "the voter did not answer");
 }
 
-//  Replication 4: acknowledgements count with the configuration of the view that the node knows. Voters of
-//  another one renew the lease of a node that is cut off and does not know it yet.
-static void
-s_lease_cfg (sim_t *sim, char *why, size_t size)
+//  Any member but the coordinator.
+static process_t *
+s_follower (sim_t *sim)
 {
-    process_t *coordinator = s_coordinator (sim), *process = NULL;
-    for (uint32_t slot = 0; slot < sim->plan.slots; slot++)
-        process = sim->at[slot] != coordinator ? sim->at[slot] : process;
-    for (uint32_t slot = 0; slot < sim->plan.slots; slot++) {
-        network_cut (sim, process->slot, slot);
-        network_cut (sim, slot, process->slot);
-    }
-    quiet_run (sim, sim->now + 400000);
-    const view_t *view = cluster_view (process->cluster);
-    uint64_t cluster = view->cluster, cfg = view->cfg;
-    uint64_t before = atomic_load (&process->lease.word);
+    return sim->at[sim->at[0] == s_coordinator (sim)];
+}
+
+//  Cuts the process off, and forges the voters' answers to a recent heartbeat. Returns true if they extend
+//  its lease.
+static bool
+s_forged_answers_renew (sim_t *sim, process_t *process, uint64_t tag, uint64_t cfg)
+{
+    network_isolate (sim, process->slot);
+    quiet_run (sim, sim->now + 300000);
+    const uint64_t cluster = cluster_view (process->cluster)->cluster;
+    const uint64_t before = atomic_load (&process->lease.word);
     for (uint32_t slot = 0; slot < sim->plan.slots; slot++) {
         if (sim->at[slot] == process)
             continue;
         buf_t body = BUF_INIT;
         peer_begin (&body, &(peer_head_t) { cluster, sim->at[slot]->id, process->id });
-        wire_add_array (&body, 5);
-        wire_add_uint (&body, PEER_HB_ACK);
-        //  Some heartbeat later than what was heard
-        wire_add_uint (&body, process->cluster->heartbeat_tag | (process_local (process) - 130));
-        wire_add_uint (&body, cfg + 1);
-        wire_add_uint (&body, 0);
-        wire_add_uint (&body, 0);
+        peer_encode (&body, PEER_MESSAGE (HB_ACK, .sent_at = tag | process->cluster->sent_at, .cfg = cfg));
         cluster_receive (process->cluster, buf_bytes (&body), process_local (process));
         buf_clear (&body);
     }
-    if (atomic_load (&process->lease.word) > before)
+    return atomic_load (&process->lease.word) > before;
+}
+
+//  Replication 4: acknowledgements count with the configuration of the view that the node knows. Voters of
+//  another one renew the lease of a node that is cut off and does not know it yet.
+static void
+s_lease_cfg (sim_t *sim, char *why, size_t size)
+{
+    process_t *process = s_follower (sim);
+    if (s_forged_answers_renew (sim, process, process->cluster->heartbeat_tag, check_newest (sim)->cfg + 1))
         snprintf (why, size, "voters of another configuration have renewed a lease");
+}
+
+//  Replication 4: answers that were delayed across a reboot have a time that is recent by the new clock.
+static void
+s_heartbeat_tag (sim_t *sim, char *why, size_t size)
+{
+    const uint32_t slot = s_follower (sim)->slot;
+    const uint64_t earlier_tag = sim->at[slot]->cluster->heartbeat_tag;
+    process_kill (sim->at[slot], 1000);
+    quiet_run (sim, sim->now + 5 * SIM_SECOND);
+    process_t *process = sim->at[slot];
+    const uint64_t cfg = check_newest (sim)->cfg;
+    if (s_forged_answers_renew (sim, process, earlier_tag, cfg))
+        snprintf (why, size, "the answers to an earlier process have renewed a lease");
+    else if (!s_forged_answers_renew (sim, process, process->cluster->heartbeat_tag, cfg))
+        snprintf (why, size, "the answers to this process have not renewed its lease");
 }
 
 //  The status of a GET of any key of the partition, asked at once, and settled some milliseconds later.
@@ -258,6 +277,7 @@ static const struct {
                     { "fence_revived", scenario_fence_revived, true },
                     { "lease_view", s_lease_view, false },
                     { "lease_cfg", s_lease_cfg, false },
+                    { "heartbeat_tag", s_heartbeat_tag, true },
                     { "lease_after", s_lease_after, false },
                     { "access_sweep", scenario_access_sweep, false },
                     { "idle_untimed", scenario_idle_untimed, false },

@@ -41,15 +41,6 @@ s_return_wait (sim_t *sim, char *why, size_t size)
         snprintf (why, size, "copies wait for ever for a member that does not return");
 }
 
-static void
-s_isolate (sim_t *sim, const process_t *process)
-{
-    for (uint32_t slot = 0; slot < sim->plan.slots; slot++) {
-        network_cut (sim, process->slot, slot);
-        network_cut (sim, slot, process->slot);
-    }
-}
-
 //  Cuts off the primary of a partition of which the coordinator has no copy, just after a heartbeat, so that
 //  its failover is due in one second. Returns the partition, and its backup.
 static uint32_t
@@ -66,7 +57,7 @@ s_cut_off_primary (sim_t *sim, process_t **backup)
     for (uint64_t lease = atomic_load (&primary->lease.word);
          !sim->failed && atomic_load (&primary->lease.word) == lease;)
         s_run_for (sim, 1000);
-    s_isolate (sim, primary);
+    network_isolate (sim, primary->slot);
     return partition;
 }
 
@@ -169,6 +160,7 @@ static const struct {
                     { "offer_living", scenario_offer_living, false },
                     { "only_jumps", scenario_only_jumps, false },
                     { "recover_restored", scenario_recover_restored, false },
+                    { "seal_tenure", scenario_seal_tenure, false },
                     { "new_folder", scenario_new_folder, false } };
 #define S_SCENARIOS (sizeof s_scenarios / sizeof s_scenarios[0])
 

@@ -1,5 +1,6 @@
 //  sim_scenario_recover: the last copy in sync of a partition is lost with its disk, and an operator lets it
-//  go on from a copy that had left the set (durability 20). And a copied folder becomes a new member.
+//  go on from a copy that had left the set (durability 20). A copied data directory becomes a new member, and a
+//  quorum is forced.
 //  SPDX-License-Identifier: MPL-2.0
 #include <inttypes.h>
 #include <stdio.h>
@@ -134,15 +135,6 @@ s_recover (sim_t *sim)
 }
 
 static void
-s_isolate (sim_t *sim, const process_t *process)
-{
-    for (uint32_t slot = 0; slot < sim->plan.slots; slot++) {
-        network_cut (sim, process->slot, slot);
-        network_cut (sim, slot, process->slot);
-    }
-}
-
-static void
 s_restart (sim_t *sim, process_t *process)
 {
     process_kill (process, 1000);
@@ -202,7 +194,7 @@ scenario_offer_living (sim_t *sim, char *why, size_t size)
 {
     process_t *former = s_primary (sim);
     s_write (sim);
-    s_isolate (sim, former);
+    network_isolate (sim, former->slot);
     s_add (sim);
     s_run_for (sim, 4 * SIM_SECOND);
     s_write (sim);
@@ -341,4 +333,35 @@ scenario_new_folder (sim_t *sim, char *why, size_t size)
     if (!view_member (check_newest (sim), original->id) || !view_member (check_newest (sim), renewed->id))
         snprintf (why, size, "the original and its copy are not both members");
     sim->disks[sim->plan.slots] = lost; // To be destroyed with the others
+}
+
+//  Replication 14, rule 28: only the key's two replicas survive, and a quorum is forced. The backup is cut off
+//  as soon as it has the empty entry that precedes the jump. When it returns, it must not report lost writes.
+void
+scenario_seal_tenure (sim_t *sim, char *why, size_t size)
+{
+    const s_entry_t written = s_write (sim);
+    s_restart (sim, s_primary (sim)); // Only a tenure without entries needs the empty one
+    process_t *primary = s_primary (sim), *backup = s_backup (sim);
+    for (uint32_t slot = 0; slot < sim->plan.slots; slot++)
+        if (sim->at[slot] != primary && sim->at[slot] != backup)
+            s_lose (sim, sim->at[slot]);
+    s_run_for (sim, 5 * SIM_SECOND);
+    const partition_state_t *state = &s_actor (backup)->state[s_partition (sim)];
+    const uint64_t last = state->last, deadline = sim->now + 10 * SIM_SECOND;
+    process_admin (primary, (bytes_t[]) { bytes_str ("refound"), bytes_str ("accept-data-loss") }, 2);
+    while (state->last == last && sim->now < deadline && !sim->failed)
+        s_run_for (sim, 10);
+    if (state->last != last + 1 || !s_row (sim)->sealed) {
+        snprintf (why, size, "the backup has not received the empty entry");
+        return;
+    }
+    network_isolate (sim, backup->slot);
+    s_run_for (sim, 5 * SIM_SECOND);
+    if (part_has (s_row (sim), backup->id))
+        snprintf (why, size, "the backup has not been removed");
+    network_heal (sim);
+    s_run_for (sim, 15 * SIM_SECOND);
+    if (!part_has (s_row (sim), backup->id) || s_get (sim).value != written.value)
+        snprintf (why, size, "the partition has not recovered");
 }

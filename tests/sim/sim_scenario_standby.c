@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "cluster/cluster_impl.h"
-#include "sim.h"
+#include "sim_rollback_steps.h"
 #include "protocol/slot.h"
 
 #define S_NEVER (1000 * SIM_SECOND)
@@ -131,13 +131,47 @@ s_restart (sim_t *sim, bool primary)
         sim_fail (sim, "a standby is electable after a restart");
 }
 
+//  Replication 9, rule 4. A primary commits a write and fails before its backup knows that. The backup takes
+//  over, but cannot commit while its predecessor is an electable standby. A former replica returns as its
+//  learner with everything up to that write, and receives no more.
+static void
+s_inherited (sim_t *sim, bool primary)
+{
+    s_write (sim);
+    process_t *learner = sim->at[step_holder (sim, primary)];
+    learner->paused_until = sim->now + 4 * SIM_SECOND;
+    quiet_run (sim, learner->paused_until - SIM_SECOND / 4);
+    process_t *first = sim->at[step_holder (sim, true)], *second = sim->at[step_holder (sim, false)];
+    step_put_until_committed (sim, "b");
+    network_isolate (sim, first->slot);
+    sim->lost_request = PEER_COMMIT_ALONE;
+    const partition_state_t *state = &second->actors[0].state[s_partition (sim)];
+    for (uint64_t end = sim->now + 10 * SIM_SECOND;
+         sim->now < end && !sim->failed && (state->role != ROLE_PRIMARY || state->move != MOVE_LEARNER);)
+        quiet_run (sim, sim->now + 10);
+    if (state->move != MOVE_LEARNER || state->commit == state->last)
+        sim_fail (sim, "the new primary has no learner, or has already committed the write");
+    sim->network->sick = second->slot;
+    sim->network->impaired = true;
+    sim->network->impairments[CHANNEL_DATA][0][learner->slot].loss = 1;
+    s_run_for (sim, 1);
+    if (part_has (s_row (sim), learner->id))
+        sim_fail (sim, "a learner has joined without a committed write");
+    sim->network->impaired = false;
+    s_run_for (sim, 10);
+    if (!part_has (s_row (sim), learner->id))
+        sim_fail (sim, "the learner has not joined with all writes");
+}
+
 static const struct {
     const char *rule;
     void (*run) (sim_t *sim, bool primary);
     bool needs_disks;
-} s_scenarios[] = { { "standby_kept", s_kept, false },
-                    { "standby_unheard", s_unheard, false },
-                    { "standby_restart", s_restart, true } };
+    uint8_t copies;
+} s_scenarios[] = { { "standby_kept", s_kept, false, 2 },
+                    { "standby_unheard", s_unheard, false, 2 },
+                    { "standby_restart", s_restart, true, 2 },
+                    { "join_inherited", s_inherited, true, 3 } };
 #define S_SCENARIOS (sizeof s_scenarios / sizeof s_scenarios[0])
 
 static void
@@ -147,6 +181,7 @@ s_run (size_t index, bool primary, bool disks, char *why, size_t size)
     memset (&sim, 0, sizeof sim);
     quiet_plan (&sim, 3);
     sim.plan.partial = true;
+    sim.plan.copies = s_scenarios[index].copies;
     sim.plan.disks = disks;
     sim.plan.return_wait = disks ? 60000 : 0;
     quiet_start (&sim);

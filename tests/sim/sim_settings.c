@@ -84,15 +84,6 @@ s_restart (sim_t *sim, process_t *process)
 }
 
 static void
-s_isolate (sim_t *sim, const process_t *process)
-{
-    for (uint32_t slot = 0; slot < sim->plan.slots; slot++) {
-        network_cut (sim, slot, process->slot);
-        network_cut (sim, process->slot, slot);
-    }
-}
-
-static void
 s_roll_out_lease (sim_t *sim, uint64_t lease, unsigned seconds)
 {
     for (uint32_t slot = 0; slot < sim->plan.slots; slot++)
@@ -114,7 +105,7 @@ void
 scenario_agreed_renewal (sim_t *sim, char *why, size_t size)
 {
     process_t *away = s_follower (sim);
-    s_isolate (sim, away);
+    network_isolate (sim, away->slot);
     s_roll_out_lease (sim, 20000, 3);
     const view_t *view = check_newest (sim);
     buf_t encoded = BUF_INIT;
@@ -136,7 +127,7 @@ scenario_agreed_former_lease (sim_t *sim, char *why, size_t size)
     process_t *away = s_follower (sim);
     s_request_lease (away, 1000);
     s_run_for (sim, 3);
-    s_isolate (sim, away);
+    network_isolate (sim, away->slot);
     s_roll_out_lease (sim, 1000, 25);
     if (check_newest (sim)->former_lease)
         sim_fail (sim, "failovers still wait for a lease that has ended");
