@@ -1,6 +1,6 @@
 //  sim_scenario_recover: the last copy in sync of a partition is lost with its disk, and an operator lets it
-//  go on from a copy that had left the set (durability 20). A copied data directory becomes a new member, and a
-//  quorum is forced.
+//  go on from a copy that had left the set (durability 20). A copied data directory becomes a new member,
+//  and a quorum is forced.
 //  SPDX-License-Identifier: MPL-2.0
 #include <inttypes.h>
 #include <stdio.h>
@@ -335,8 +335,9 @@ scenario_new_folder (sim_t *sim, char *why, size_t size)
     sim->disks[sim->plan.slots] = lost; // To be destroyed with the others
 }
 
-//  Replication 14, rule 28: only the key's two replicas survive, and a quorum is forced. The backup is cut off
-//  as soon as it has the empty entry that precedes the jump. When it returns, it must not report lost writes.
+//  Replication 14, rule 28: only the key's two replicas survive, and a quorum is forced. The backup is cut
+//  off as soon as it has the empty entry that precedes the jump. On its return it must not report lost
+//  writes.
 void
 scenario_seal_tenure (sim_t *sim, char *why, size_t size)
 {
