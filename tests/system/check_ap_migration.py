@@ -23,9 +23,12 @@ ENTRIES |= {b"large%d" % number: b"%02d" % number * 1000000 for number in range(
 BATCHES = [list(ENTRIES)[at:at + 200] for at in range(0, 6000, 200)] + [[key] for key in list(ENTRIES)[6000:]]
 
 
-def fill(cluster):
+def declare(cluster):
     cluster.admin("map", MAP, "mode", "ap", "min_sync", "1")
     wait("all know the map", lambda: all(cluster.state(node)["maps"] for node in cluster.living), 20)
+
+
+def fill(cluster):
     with zgp.Peer(cluster.context, cluster.living[0].endpoint, 60) as peer:
         for keys in BATCHES:
             wait("a batch is written", lambda: all(
@@ -56,6 +59,7 @@ def check_entries(cluster, when):
 def leave_with_the_only_replica():
     with net.make() as network, Cluster(copies=1, partitions=4, net=network, profile="lan") as cluster:
         cluster.up(2)
+        declare(cluster)
         fill(cluster)
         slow_down(cluster)
         check(cluster.nodes["n2"].leave() == 0, "the member has not handed over its partitions")
@@ -65,6 +69,7 @@ def leave_with_the_only_replica():
 def destroy_members_when_safe():
     with net.make() as network, Cluster(copies=2, partitions=4, net=network, profile="lan") as cluster:
         cluster.up(3)
+        declare(cluster)
         fill(cluster)
         #  Writes are replicated asynchronously, so the first failure could lose the latest ones.
         wait("every entry has two replicas",
@@ -77,7 +82,25 @@ def destroy_members_when_safe():
         check_entries(cluster, "after every member was replaced")
 
 
+def destroy_a_member_after_a_split():
+    """Nobody has a quorum during the split, so the member that takes the writes never leaves the in-sync set."""
+    with net.make() as network, Cluster(copies=3, partitions=4, net=network, profile="lan") as cluster:
+        cluster.up(3)
+        declare(cluster)
+        network.cut(["n1"], ["n2", "n3"])
+        network.cut(["n2"], ["n3"])
+        fill(cluster)
+        slow_down(cluster)
+        network.heal()
+        cluster.wait_safe(3)
+        cluster.nodes["n1"].kill()
+        wait("the others have merged their entries",
+             lambda: all(node.ask(5, "STATS").value["ap_entries"] == len(ENTRIES) for node in cluster.living), 60)
+        check_entries(cluster, "after a member that was cut off has been destroyed")
+
+
 def scenario():
+    destroy_a_member_after_a_split()
     leave_with_the_only_replica()
     destroy_members_when_safe()
     return "%d entries" % len(ENTRIES)

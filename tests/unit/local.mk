@@ -174,6 +174,7 @@ CORE_TESTS += tests/unit/monitoring/http/check_visitor
 CORE_TESTS += tests/unit/storage/ap/check_ap
 CORE_TESTS += tests/unit/storage/ap/check_ap_disk
 CORE_TESTS += tests/unit/storage/ap/check_ap_learner
+CORE_TESTS += tests/unit/storage/ap/check_ap_stranded
 CORE_TESTS += tests/unit/storage/ap/check_ap_moves
 CORE_TESTS += tests/unit/storage/ap/check_ap_writers
 CORE_TESTS += tests/unit/storage/budgets/check_budget

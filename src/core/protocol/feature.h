@@ -22,6 +22,7 @@ enum {
     FEATURE_LARGE_RESULTS = 7,  // Snapshots contain the results that exceed the usual limits of a session
     FEATURE_WHOLE_RESULTS = 7,  // A request with `ack` has its result kept whole, and BYE has `release`
     FEATURE_AP_LEARNERS = 7,    // A learner answers AP_DIGEST even if it sees no difference
+    FEATURE_AP_PINGS = 7,       // AP_PING and AP_PONG; AP_DIGEST and AP_PULL have `stranding`
     FEATURE_START_NONCE = 7, // A member's generation keeps the nonce with which it has asked to be listed
 };
 

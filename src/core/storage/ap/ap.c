@@ -1,7 +1,7 @@
 //  ap: creation, views, housekeeping and statistics of the AP maps; see ap.h.
 //  SPDX-License-Identifier: MPL-2.0
 #include "protocol/feature.h"
-#include "ap_impl.h"
+#include "ap_stranded.h"
 
 #define S_STALL_MS 400   // Routers and clients ask another replica after 500 ms of silence
 #define S_WATCH_MS 200   // An idle actor wakes this often, so that it can tell a stall from having no work
@@ -37,7 +37,8 @@ ap_new (const ap_config_t *config, const uint8_t seed[HASH_SEED_SIZE], node_id_t
     self->ages.store_at = ap_store_at;
     self->ages.owner = self;
     self->vacant = mem_alloc_zero (1, sizeof (ap_map_t) + self->local_partitions * sizeof (share_t *));
-    if (!self->vacant || !self->pool.heap || !self->pool.tables || !self->pool.reclaim)
+    self->pings = mem_alloc_zero (self->local_partitions + 1, sizeof *self->pings);
+    if (!self->vacant || !self->pings || !self->pool.heap || !self->pool.tables || !self->pool.reclaim)
         ap_destroy (&self);
     return self;
 }
@@ -51,6 +52,7 @@ ap_destroy (ap_t **self_p)
     for (uint32_t number = 0; number < self->maps_count; number++)
         ap_remove_map (self, number);
     mem_free (self->vacant);
+    mem_free (self->pings);
     mem_free (self->maps);
     reclaim_destroy (&self->pool.reclaim);
     lazy_finish (&self->pool.lazy);
@@ -114,37 +116,6 @@ s_drop_reverted_maps (ap_t *self)
     }
 }
 
-static void
-s_find_stranded_shares (ap_t *self)
-{
-    for (uint32_t number = 0; number < self->maps_count; number++) {
-        const ap_map_t *map = self->maps[number];
-        for (uint32_t local = 0; local < self->local_partitions; local++) {
-            share_t *share = map->shares[local];
-            if (!share || !share->has_own_writes)
-                continue;
-            //  Nobody could confirm the writes of a sole replica, or those to a map that is no longer
-            //  declared.
-            const bool is_in_sync = ap_listed (self, local) == 2;
-            if (share->is_stranded
-                && ((is_in_sync && ap_row (self, local)->reps_count == 1)
-                    || view_map (self->view, map->name)->mode != MAP_AP))
-                ap_forget_own_writes (self, share);
-            else if (!share->is_stranded && !is_in_sync && view_map (self->view, map->name)->mode == MAP_AP) {
-                share->is_stranded = true;
-                share->stranded_in = ap_row (self, local)->epoch;
-                self->stranded++;
-            }
-        }
-    }
-}
-
-bool
-ap_has_stranded_writes (const ap_t *self)
-{
-    return self->stranded > 0;
-}
-
 //  Changes whenever pushes may have been lost because a member was away, or did not know a map yet.
 static uint64_t
 s_view_checksum (const view_t *view)
@@ -167,10 +138,10 @@ ap_set_view (ap_t *self, const view_t *view, uint64_t now)
     if (self->has_old || first)
         s_review_stale_shares (self, first, now);
     s_drop_reverted_maps (self);
-    s_find_stranded_shares (self);
+    const uint64_t checksum = s_view_checksum (view);
+    ap_review_stranded (self, checksum != self->view_checksum, now);
     //  A rebuild takes a few views for each partition, and comparing all shares after each would flood the
     //  links.
-    const uint64_t checksum = s_view_checksum (view);
     ap_request_round (self, checksum != self->view_checksum, now);
     self->view_checksum = checksum;
     self->leaving = true;
@@ -241,6 +212,7 @@ ap_tick (ap_t *self, uint64_t now)
     bool burying = ap_write_tombstones (self, now);
     bool freeing = lazy_work (&self->pool.lazy, S_FREED);
     bool trimmed = slab_trim (self->pool.heap, S_TRIM) + slab_trim (self->pool.tables, S_TRIM) > 0;
+    ap_tick_pings (self, now);
     uint64_t wait = ap_sync_tick (self, now);
     if ((moving || restamping || trimmed || self->pool.expiring) && wait > AP_TICK)
         wait = AP_TICK;

@@ -118,8 +118,8 @@ uint64_t
 bool
 ap_may_be_stale (ap_t *self, size_t size, uint64_t now);
 
-//  True if this member has been out of a partition's in-sync set, and may still have the only copy of writes
-//  that it accepted.
+//  True if this member may have the only copy of writes that it accepted, because their replication was
+//  interrupted (ap_stranded.h).
 bool
 ap_has_stranded_writes (const ap_t *self);
 

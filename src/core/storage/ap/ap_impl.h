@@ -26,6 +26,7 @@
 #define AP_JOB_WAIT 500          // Milliseconds until an acknowledgement is late
 #define AP_JOB_PATIENCE 60000    // Milliseconds for which a push may wait behind others on a slow link
 #define AP_JOB_TRIES 4
+#define AP_FIRST_RETRY 1000 // Milliseconds until stranded shares are compared again; it doubles each time
 #define AP_SLOWEST_JOB (PEER_SLOWEST_LINK / 4) // Bytes per millisecond, because storage actors share a link
 #define AP_FUTURE_MAX (UINT64_C (10) * 366 * 24 * 3600 * 1000) // Milliseconds: later times are invalid
 #define AP_RETURN 60000   // Milliseconds after a start in which members have compared what they have
@@ -68,9 +69,8 @@ typedef struct share {
     bool old; // From a disk that was not written for about the grace period: see ap.c
     learner_state_t learner;
     uint64_t compared_in; // The epoch in which a round last sent its digests
-    bool has_own_writes;  // It has accepted writes since another replica was last known to have them all
-    bool is_stranded;     // It had such writes while this member was not an in-sync replica
-    uint64_t stranded_in; // The epoch in which it found that out
+    bool has_own_writes;  // It has accepted writes since it was last stranded, or equal to another replica
+    uint64_t stranding;   // See ap_stranded.h; 0: it is not stranded
     //  When this member is no longer a replica
     uint64_t leave_epoch; // Epoch of the row that `done` refers to
     uint64_t leave_request_at;
@@ -93,6 +93,7 @@ typedef struct {
     node_id_t to;
     uint32_t map, local;
     uint64_t epoch;          // Of the partition's row when it was requested
+    uint64_t stranding;      // The share's, when its digests were sent
     uint64_t mask;           // Set of buckets
     uint64_t position, next; // Positions in the index after what was acknowledged, and sent
     uint64_t number;         // Of the push in flight; 0: none
@@ -104,6 +105,15 @@ typedef struct {
     bool is_confirmed; // A learner has answered the probe that follows the last push
     bool has_ignored_digests; // It requests new ones when it ends
 } job_t;
+
+//  Tests whether the pushes of one partition arrive in time.
+typedef struct {
+    uint64_t number; // Of the unanswered ping; 0: there is none
+    uint64_t sent_at;
+    bool has_pushed; // Since that ping
+    bool is_late;    // A ping has timed out, and none has been answered since
+    uint64_t silent_until; // This member has refused a push, and answers no pings until then
+} ping_t;
 
 struct ap {
     ap_config_t config;
@@ -125,7 +135,7 @@ struct ap {
     share_t *destroyed;     // Shares with tombstones still to write
     uint64_t tombstones_at; // When tombstones were last written
     job_t jobs[AP_JOBS_MAX];
-    uint64_t number; // Of the last push
+    uint64_t number; // Of the last push or ping
     //  Iterators over all shares: number = map * local_partitions + local
     uint64_t sweep_at, round_share, leave_share;
     bool in_round, round_again;
@@ -135,7 +145,11 @@ struct ap {
     uint64_t round_at;         // When the next round begins
     uint64_t full_round_at;    // When the next full one is due
     uint64_t view_checksum;    // Of the view's members and maps
-    uint32_t stranded;         // The number of shares with is_stranded
+    //  See ap_stranded.h
+    ping_t *pings;                 // By local partition
+    uint32_t stranded, late_pings; // How many shares and pings are in that state
+    uint64_t last_stranding;
+    uint64_t ping_at, retry_wait;
     //  After a return from the disk
     bool has_old;               // Some shares are `old`
     uint64_t left_at, again_at; // Tombstones that ended after left_at are kept until again_at; 0: none
@@ -194,14 +208,6 @@ ap_listed (const ap_t *self, uint32_t local)
     const part_t *row = ap_row (self, local);
     role_t role = row ? part_role (row, self->id) : ROLE_NONE;
     return role == ROLE_NONE ? 0 : role == ROLE_LEARNER ? 1 : 2;
-}
-
-//  Notes that the share's own writes need no longer be waited for.
-static inline void
-ap_forget_own_writes (ap_t *self, share_t *share)
-{
-    self->stranded -= share->is_stranded;
-    share->has_own_writes = share->is_stranded = false;
 }
 
 //  Returns NULL unless that member is the learner of the share's partition.
@@ -348,8 +354,8 @@ ap_note_progress (const ap_t *self, share_t *share, node_id_t id, size_t confirm
 share_t *
 ap_job_share (const ap_t *self, const job_t *job);
 void
-ap_start_repair (ap_t *self, node_id_t to, const ap_map_t *map, uint32_t local, uint64_t epoch, uint64_t mask,
-                uint64_t now);
+ap_start_repair (ap_t *self, node_id_t to, const ap_map_t *map, uint32_t local, const ap_pull_msg_t *pull,
+                 uint64_t now);
 bool
 ap_tick_jobs (ap_t *self, uint64_t now);
 bool

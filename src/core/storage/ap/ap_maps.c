@@ -1,6 +1,6 @@
 //  ap_maps: the table of AP maps and their shares. A share is the part of a map in one partition.
 //  SPDX-License-Identifier: MPL-2.0
-#include "ap_impl.h"
+#include "ap_stranded.h"
 
 //  True if the map has no entries, not even tombstones, and none is being sent.
 static bool

@@ -2,7 +2,7 @@
 //  rounds that find the differences are in ap_sync.c.
 //  SPDX-License-Identifier: MPL-2.0
 #include "protocol/feature.h"
-#include "ap_impl.h"
+#include "ap_stranded.h"
 
 #define S_LARGE (8 * AP_PUSH_MAX) // Bytes of values in one bucket of the index that are not sent together
 
@@ -30,10 +30,6 @@ ap_send_push (ap_t *self, const ap_map_t *map, uint32_t local, node_id_t to, uin
 void
 ap_mark_complete (ap_t *self, share_t *share, uint64_t epoch, node_id_t id)
 {
-    //  A repair from before this member was cut off covers only the buckets that differed then.
-    if (share->is_stranded && epoch >= share->stranded_in
-        && part_has (ap_row (self, share->store->partition), id))
-        ap_forget_own_writes (self, share);
     learner_state_t *learner = ap_learner_state (self, share, id);
     if (learner && epoch == ap_row (self, share->store->partition)->epoch)
         learner->complete_in = epoch;
@@ -196,6 +192,7 @@ s_continue_job (ap_t *self, job_t *job, uint64_t now)
     }
     if (self->entries.size == 0) {
         ap_mark_complete (self, share, job->epoch, job->to);
+        ap_confirm_stranded (self, share, job->to, job->stranding);
         s_end_job (self, job);
         return;
     }
@@ -205,7 +202,7 @@ s_continue_job (ap_t *self, job_t *job, uint64_t now)
 }
 
 void
-ap_start_repair (ap_t *self, node_id_t to, const ap_map_t *map, uint32_t local, uint64_t epoch, uint64_t mask,
+ap_start_repair (ap_t *self, node_id_t to, const ap_map_t *map, uint32_t local, const ap_pull_msg_t *pull,
                  uint64_t now)
 {
     if (ap_find_job (self, to, map, local))
@@ -219,8 +216,9 @@ ap_start_repair (ap_t *self, node_id_t to, const ap_map_t *map, uint32_t local, 
     *spare = (job_t) { .to = to,
                        .map = map->number,
                        .local = local,
-                       .epoch = epoch,
-                       .mask = mask,
+                       .epoch = pull->epoch,
+                       .stranding = pull->stranding,
+                       .mask = pull->buckets,
                        .size_max = AP_PUSH_MAX,
                        .least_delay = UINT64_MAX };
     s_continue_job (self, spare, now);

@@ -4,7 +4,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "protocol/feature.h"
 #include "protocol/size_ceilings.h"
-#include "ap_impl.h"
+#include "ap_stranded.h"
 
 #define S_LEAVE_STEPS 4096 // Slots searched for shares to be dropped
 #define S_LEAVE_TICK 100
@@ -29,7 +29,7 @@ ap_push (ap_t *self, const ap_map_t *map, uint32_t local, ap_writer_t writer)
     node_id_t ids[VIEW_REPS_MAX + 1];
     unsigned count = s_other_replicas (self, local, ids);
     if (map->shares[local])
-        map->shares[local]->has_own_writes = true;
+        ap_note_own_write (self, map->shares[local]);
     for (unsigned index = 0; index < count && self->entries.size && !self->entries.failed; index++)
         ap_send (self, local, ids[index],
                  PEER_MESSAGE (AP_PUSH, .map = map->name, .entries = buf_bytes (&self->entries),
@@ -44,10 +44,13 @@ void
 ap_send_digests (ap_t *self, const ap_map_t *map, uint32_t local, node_id_t to,
                  const uint64_t digests[AP_BUCKETS])
 {
+    const uint64_t stranding = map->shares[local]->stranding;
     ap_send (self, local, to,
              PEER_MESSAGE (AP_DIGEST, .map = map->name, .partition = ap_partition (self, local),
                            .epoch = ap_row (self, local)->epoch,
-                           .digests = bytes_of (digests, AP_DIGESTS_SIZE)));
+                           .digests = bytes_of (digests, AP_DIGESTS_SIZE),
+                           .has_stranding = stranding && self->view->level >= FEATURE_AP_PINGS,
+                           .stranding = stranding));
 }
 
 static void
@@ -87,8 +90,10 @@ s_round_step (ap_t *self, uint64_t now)
         uint32_t local = (uint32_t) (self->round_share % self->local_partitions);
         share_t *share = map->shares[local];
         const part_t *row = ap_row (self, local);
-        if (!share || ap_listed (self, local) != 2
-            || (!self->is_full_round && share->compared_in == row->epoch))
+        if (!share || ap_listed (self, local) != 2)
+            continue;
+        const bool retries = share->stranding && !self->pings[local].is_late;
+        if (!self->is_full_round && share->compared_in == row->epoch && !retries)
             continue;
         share->compared_in = row->epoch;
         //  The other replicas may have no share, in which case they would never confirm this empty one.
@@ -111,6 +116,10 @@ s_round_step (ap_t *self, uint64_t now)
         self->full_round_at = now + self->config.round;
     self->round_at = self->round_again ? now : self->full_round_at;
     self->round_again = false;
+    if (self->stranded && now + self->retry_wait < self->round_at) {
+        self->round_at = now + self->retry_wait;
+        self->retry_wait *= 2;
+    }
 }
 
 //  For a share of a partition that this member no longer has: asks the current replicas what they lack, and
@@ -132,7 +141,7 @@ s_leave (ap_t *self, ap_map_t *map, uint32_t local, uint64_t now)
         for (unsigned index = 0; index < share->done_count; index++)
             has |= share->done[index] == row->reps[rep];
         done += has;
-        if (!has && ask)
+        if ((!has || share->stranding) && ask)
             s_send_digests (self, map, local, row->reps[rep]);
     }
     if (ask)
@@ -192,7 +201,8 @@ bool
 ap_handles (peer_type_t type)
 {
     return type == PEER_AP_PUSH || type == PEER_AP_ACK || type == PEER_AP_DIGEST || type == PEER_AP_PULL
-           || type == PEER_AP_PROBE || type == PEER_AP_DIGEST_PLEASE;
+           || type == PEER_AP_PROBE || type == PEER_AP_DIGEST_PLEASE || type == PEER_AP_PING
+           || type == PEER_AP_PONG;
 }
 
 static bool
@@ -260,7 +270,11 @@ s_pushed (ap_t *self, node_id_t from, const ap_push_msg_t *push, uint64_t now)
     const uint32_t local = partition / self->config.actors;
     if (self->entries.size) // The map exists
         s_answer (self, from, ap_map (self, push->map, false), local);
-    if (!push->number || is_refused || partition % self->config.actors != self->config.index)
+    if (partition % self->config.actors != self->config.index)
+        return true;
+    if (is_refused && !push->number)
+        ap_note_refusal (self, local, now);
+    if (is_refused || !push->number)
         return true;
     //  A former replica drops its entries once they are acknowledged, so it must first count its lost writes.
     //  An in-sync replica need not wait for that, and on hot keys it would never get past it.
@@ -293,6 +307,20 @@ s_probed (ap_t *self, node_id_t from, const ap_probe_msg_t *probe)
 }
 
 static bool
+s_on_ping_or_pong (ap_t *self, node_id_t from, const peer_message_t *message, uint64_t now)
+{
+    const ap_probe_msg_t *ping = &message->ap_probe;
+    if (!s_owns (self, ping->partition))
+        return false;
+    const uint32_t local = (uint32_t) ping->partition / self->config.actors;
+    if (message->type == PEER_AP_PING)
+        ap_pinged (self, from, local, ping->number, now);
+    else
+        ap_ponged (self, local, ping->number, now);
+    return true;
+}
+
+static bool
 s_digested (ap_t *self, node_id_t from, const ap_digest_msg_t *digest)
 {
     if (!s_owns (self, digest->partition) || digest->digests.size != AP_DIGESTS_SIZE)
@@ -308,10 +336,10 @@ s_digested (ap_t *self, node_id_t from, const ap_digest_msg_t *digest)
             mask |= UINT64_C (1) << bucket;
     if (share && mask == 0 && part_has (ap_row (self, local), from))
         ap_forget_own_writes (self, share);
-    //  A member that is dropping the share, or a learner's primary, needs a reply even if there is no
-    //  difference.
+    //  A learner's primary, and a member whose share is stranded or about to be dropped, need a reply even if
+    //  there is no difference.
     const part_t *row = ap_row (self, local);
-    if (mask == 0 && part_role (row, from) != ROLE_NONE && row->learner != self->id)
+    if (mask == 0 && part_role (row, from) != ROLE_NONE && row->learner != self->id && !digest->stranding)
         return true;
     //  These digests do not cover our pushes in transit, so a pull would fetch our own entries back.
     job_t *job = share && self->view->level >= FEATURE_RESEND_PROBES ? ap_find_job (self, from, map, local)
@@ -325,7 +353,8 @@ s_digested (ap_t *self, node_id_t from, const ap_digest_msg_t *digest)
     const uint64_t epoch = digest->epoch < row->epoch ? digest->epoch : row->epoch;
     ap_send (self, local, from,
              PEER_MESSAGE (AP_PULL, .map = digest->map, .partition = digest->partition, .epoch = epoch,
-                           .buckets = mask));
+                           .buckets = mask, .has_stranding = digest->has_stranding,
+                           .stranding = digest->stranding));
     return true;
 }
 
@@ -342,7 +371,7 @@ s_asked_for_digests (ap_t *self, node_id_t from, const ap_digest_please_msg_t *r
 }
 
 static bool
-s_pulled (ap_t *self, node_id_t from, const ap_pull_msg_t *pull, uint64_t now)
+s_pulled (ap_t *self, node_id_t from, ap_pull_msg_t *pull, uint64_t now)
 {
     if (!s_owns (self, pull->partition))
         return false;
@@ -352,12 +381,16 @@ s_pulled (ap_t *self, node_id_t from, const ap_pull_msg_t *pull, uint64_t now)
     if (!share || part_role (ap_row (self, local), from) == ROLE_NONE)
         return true;
     ap_note_progress (self, share, from, 0, now);
+    if (self->view->level < FEATURE_AP_PINGS) // The answer does not say which digests it refers to
+        pull->stranding = share->stranding;
     if (share->old)
         ap_hand_over_share (self, map, local); // Another copy lives
     else if (pull->buckets)
-        ap_start_repair (self, from, map, local, pull->epoch, pull->buckets, now);
-    else
+        ap_start_repair (self, from, map, local, pull, now);
+    else {
         ap_mark_complete (self, share, pull->epoch, from);
+        ap_confirm_stranded (self, share, from, pull->stranding);
+    }
     return true;
 }
 
@@ -371,9 +404,11 @@ ap_peer (ap_t *self, node_id_t from, peer_type_t type, mp_reader_t *reader, uint
         self->stats.refused++;
         return whole;
     }
-    bool sound = type == PEER_AP_PUSH            ? s_pushed (self, from, &message.ap_push, now)
-                 : type == PEER_AP_ACK           ? ap_acked (self, from, &message.ap_ack, now)
-                 : type == PEER_AP_PROBE         ? s_probed (self, from, &message.ap_probe)
+    bool sound = type == PEER_AP_PUSH    ? s_pushed (self, from, &message.ap_push, now)
+                 : type == PEER_AP_ACK   ? ap_acked (self, from, &message.ap_ack, now)
+                 : type == PEER_AP_PROBE ? s_probed (self, from, &message.ap_probe)
+                 : type == PEER_AP_PING || type == PEER_AP_PONG
+                     ? s_on_ping_or_pong (self, from, &message, now)
                  : type == PEER_AP_DIGEST_PLEASE ? s_asked_for_digests (self, from, &message.ap_digest_please)
                  : type == PEER_AP_DIGEST        ? s_digested (self, from, &message.ap_digest)
                                                  : s_pulled (self, from, &message.ap_pull, now);

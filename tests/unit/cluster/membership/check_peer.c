@@ -130,6 +130,8 @@ static const sample_t s_samples[] = {
     SAMPLE (AP_PUSH, "\x94\x3c\1\xc4\1m\xc4\1x", .number = 1, .map = RAW ("m"), .entries = RAW ("x")),
     SAMPLE (AP_DIGEST, "\x95\x3d\xc4\1m\1\2\xc4\1x", .map = RAW ("m"), ROW, .digests = RAW ("x")),
     SAMPLE (AP_PULL, "\x95\x3e\xc4\1m\1\2\3", .map = RAW ("m"), ROW, .buckets = 3),
+    SAMPLE (AP_PING, "\x93\x5a\1\2", .partition = 1, .number = 2),
+    SAMPLE (AP_PONG, "\x93\x5b\1\2", .partition = 1, .number = 2),
     SAMPLE (AP_ACK, "\x92\x3f\1", .number = 1),
     SAMPLE (DIGEST_PLEASE, "\x99\x44\1\2\3\4\5\6\7\1", ROW, .number = 3, .seq = 4, .bits = 5, .index = 6,
             .delay = 7, .scrub = 1),

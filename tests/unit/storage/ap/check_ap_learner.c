@@ -233,7 +233,8 @@ TEST (without_probes_pushes_that_share_a_slow_link_are_not_resent)
 TEST (a_view_starts_comparisons_only_where_it_has_changed_something)
 {
     s_start (14, VIEW_LEVEL, 100, 100);
-    ap_net_run (2000); // Until the regular round has compared every share
+    ap_net_give_view (PRIMARY);
+    ap_net_run (2000); // Until the writes' pings are answered, and a round has compared every share
     uint64_t carried[2];
     for (int has_returned = 0; has_returned < 2; has_returned++) {
         const uint64_t before = ap_net.carried;
@@ -245,83 +246,5 @@ TEST (a_view_starts_comparisons_only_where_it_has_changed_something)
     }
     ck_assert_uint_gt (carried[0], 0);
     ck_assert_uint_eq (carried[1], AP_PARTITIONS * carried[0]);
-    ap_net_stop ();
-}
-
-static void
-s_set_replicas (const node_id_t *ids, uint8_t count, node_id_t learner)
-{
-    for (uint32_t partition = 0; partition < AP_PARTITIONS; partition++)
-        ap_net_set_reps (partition, ids, count);
-    s_new_epoch (learner);
-}
-
-static void
-s_write_while_cut_off (void)
-{
-    s_start (15, VIEW_LEVEL, 100, 100);
-    ap_net_keep ();
-    ap_net_cut (PRIMARY, BACKUP, true);
-    ap_net_put (BACKUP, "late", "only here");
-}
-
-//  The backup returns as no replica, or as a learner that then joins.
-static void
-s_remove_backup (bool rejoins)
-{
-    s_set_replicas (&(node_id_t) { PRIMARY + 1 }, 1, rejoins ? BACKUP + 1 : 0);
-    ap_net_give_view (BACKUP);
-    s_set_replicas ((node_id_t[]) { PRIMARY + 1, BACKUP + 1 }, rejoins ? 2 : 1, 0);
-    ap_net_give_view (PRIMARY);
-    ap_net_give_view (BACKUP);
-}
-
-static bool
-s_stays_stranded (uint64_t duration)
-{
-    for (uint64_t waited = 0; waited < duration && ap_has_stranded_writes (ap_net.nodes[BACKUP].ap);
-         waited += 5)
-        ap_net_run (5);
-    return ap_has_stranded_writes (ap_net.nodes[BACKUP].ap);
-}
-
-TEST_LOOP (writes_of_a_member_that_was_cut_off_are_stranded_until_a_replica_has_them, 0, 4)
-{
-    s_write_while_cut_off ();
-    if (_i >= 2) {
-        ap_net_end (BACKUP);
-        ap_net_return (BACKUP);
-    }
-    s_remove_backup (_i % 2);
-    ck_assert (s_stays_stranded (5000));
-    ap_net_cut (PRIMARY, BACKUP, false);
-    ck_assert (!s_stays_stranded (5000));
-    ap_net_expect (PRIMARY, "late", "only here");
-    ap_net_stop ();
-}
-
-TEST_LOOP (writes_stay_stranded_while_the_replica_refuses_them, 0, 2)
-{
-    s_write_while_cut_off ();
-    ap_net.nodes[PRIMARY].full = true;
-    ap_net_cut (PRIMARY, BACKUP, false);
-    s_remove_backup (_i);
-    ck_assert (s_stays_stranded (30000));
-    ap_net.nodes[PRIMARY].full = false;
-    ck_assert (!s_stays_stranded (5000));
-    ap_net_expect (PRIMARY, "late", "only here");
-    ap_net_stop ();
-}
-
-//  The other replica has never had an entry of the map, so it sends no digests.
-TEST (a_share_without_entries_is_not_stranded)
-{
-    s_start (16, VIEW_LEVEL, 0, 0);
-    ap_net_cut (PRIMARY, BACKUP, true);
-    ap_net_put (BACKUP, "late", "only here");
-    ck_assert_uint_eq (ap_net_ask (BACKUP, OP_DEL, "late", value_nil (), NULL).status, ZGRID_OK);
-    s_remove_backup (true);
-    ck_assert (s_stays_stranded (5000));
-    ck_assert (!s_stays_stranded (2 * AP_GRACE));
     ap_net_stop ();
 }
