@@ -165,7 +165,7 @@ libzgrid_core_la_SOURCES += \
     src/core/storage/ap/ap.c src/core/storage/ap/ap_disk.c src/core/storage/ap/ap_maps.c src/core/storage/ap/ap_record.c \
     src/core/storage/ap/ap_sync.c src/core/storage/ap/ap_tombstones.c src/core/storage/ap/ap_verify.c \
     src/core/storage/ap/ap_learner.c src/core/storage/ap/ap_repair.c src/core/storage/ap/ap_stranded.c \
-    src/core/storage/ap/ap_writers.c \
+    src/core/storage/ap/ap_ping.c src/core/storage/ap/ap_writers.c \
     src/core/storage/commit/barrier.c src/core/storage/commit/fence_expiry.c src/core/storage/commit/held_replies.c \
     src/core/storage/commit/intents.c src/core/storage/commit/log_journal.c src/core/storage/commit/min_sync.c \
     src/core/storage/commit/replica_intents.c src/core/storage/commit/replica_lock.c \

@@ -1,6 +1,7 @@
 //  ap: creation, views, housekeeping and statistics of the AP maps; see ap.h.
 //  SPDX-License-Identifier: MPL-2.0
 #include "protocol/feature.h"
+#include "ap_ping.h"
 #include "ap_stranded.h"
 
 #define S_STALL_MS 400   // Routers and clients ask another replica after 500 ms of silence

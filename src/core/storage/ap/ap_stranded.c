@@ -2,11 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "ap_stranded.h"
 
-#include "protocol/feature.h"
-
-#define S_PING_INTERVAL 250 // Milliseconds
-#define S_PING_TIMEOUT 1000
-
 void
 ap_note_own_write (ap_t *self, share_t *share)
 {
@@ -41,8 +36,8 @@ ap_has_stranded_writes (const ap_t *self)
     return self->stranded || self->late_pings;
 }
 
-static bool
-s_is_sole_replica (const ap_t *self, uint32_t local)
+bool
+ap_is_sole_replica (const ap_t *self, uint32_t local)
 {
     const part_t *row = ap_row (self, local);
     return row->reps_count == part_has (row, self->id);
@@ -72,7 +67,7 @@ ap_review_stranded (ap_t *self, bool have_members_changed, uint64_t now)
             share_t *share = map->shares[local];
             if (!share)
                 continue;
-            if (!is_declared || s_is_sole_replica (self, local)) // Nobody could confirm the writes
+            if (!is_declared || ap_is_sole_replica (self, local)) // Nobody could confirm the writes
                 s_release (self, share);
             else if (have_members_changed || ap_listed (self, local) != 2)
                 s_strand (self, share, now);
@@ -80,75 +75,12 @@ ap_review_stranded (ap_t *self, bool have_members_changed, uint64_t now)
     }
 }
 
-static void
-s_set_late (ap_t *self, ping_t *ping, bool is_late)
-{
-    self->late_pings -= ping->is_late;
-    self->late_pings += is_late;
-    ping->is_late = is_late;
-}
-
-static void
-s_ping (ap_t *self, uint32_t local, uint64_t now)
-{
-    ping_t *ping = &self->pings[local];
-    const part_t *row = ap_row (self, local);
-    ping->number = ++self->number;
-    ping->sent_at = now;
-    ping->has_pushed = false;
-    for (const node_id_t *id = row->reps; id < row->reps + row->reps_count; id++)
-        if (*id != self->id)
-            ap_send (self, local, *id,
-                     PEER_MESSAGE (AP_PING, .partition = ap_partition (self, local), .number = ping->number));
-}
-
 void
-ap_tick_pings (ap_t *self, uint64_t now)
+ap_strand_partition (ap_t *self, uint32_t local, uint64_t now)
 {
-    if (now < self->ping_at || self->view->level < FEATURE_AP_PINGS)
-        return;
-    self->ping_at = now + S_PING_INTERVAL;
-    for (uint32_t local = 0; local < self->local_partitions; local++) {
-        ping_t *ping = &self->pings[local];
-        if (s_is_sole_replica (self, local)) {
-            s_set_late (self, ping, false);
-            ping->number = 0;
-        } else if (ping->number && now >= ping->sent_at + S_PING_TIMEOUT) {
-            s_set_late (self, ping, true);
-            s_ping (self, local, now);
-        } else if (!ping->number && ping->has_pushed)
-            s_ping (self, local, now);
-    }
-}
-
-void
-ap_note_refusal (ap_t *self, uint32_t local, uint64_t now)
-{
-    self->pings[local].silent_until = now + S_PING_TIMEOUT;
-}
-
-void
-ap_pinged (ap_t *self, node_id_t from, uint32_t local, uint64_t number, uint64_t now)
-{
-    if (now >= self->pings[local].silent_until)
-        ap_send (self, local, from,
-                 PEER_MESSAGE (AP_PONG, .partition = ap_partition (self, local), .number = number));
-}
-
-void
-ap_ponged (ap_t *self, uint32_t local, uint64_t number, uint64_t now)
-{
-    ping_t *ping = &self->pings[local];
-    if (number != ping->number)
-        return;
-    ping->number = 0;
-    if (!ping->is_late)
-        return;
-    s_set_late (self, ping, false);
-    for (uint32_t at = 0; at < self->maps_count && !s_is_sole_replica (self, local); at++) {
-        const ap_map_t *map = self->maps[at];
+    for (uint32_t number = 0; number < self->maps_count && !ap_is_sole_replica (self, local); number++) {
+        const ap_map_t *map = self->maps[number];
         if (map->shares[local] && view_map (self->view, map->name)->mode == MAP_AP)
             s_strand (self, map->shares[local], now);
     }
-    ap_request_round (self, false, now);
 }

@@ -1,10 +1,10 @@
 //  ap_stranded: finds the writes that this member has accepted and that may have reached no other replica, so
 //  that `zgrid safe` can wait for them (replication 11). For the files of this directory only.
 //
-//  Pushes are not acknowledged, but a ping follows them. They count as lost if its answer is late, if a
-//  member fails or restarts, or if this one leaves the in-sync set. The shares with such writes are then
-//  stranded until an in-sync replica confirms them. Each stranding has a number, which travels with the
-//  digests and comes back in the answer, because an earlier comparison does not cover the latest writes.
+//  Pushes count as lost if a ping is late (ap_ping.h), if a member fails or restarts, or if this one leaves
+//  the in-sync set. The shares with such writes are then stranded until an in-sync replica confirms them.
+//  Each stranding has a number, which travels with the digests and comes back in the answer, because an
+//  earlier comparison does not cover the latest writes.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef AP_STRANDED_H_INCLUDED
 #define AP_STRANDED_H_INCLUDED
@@ -27,17 +27,12 @@ ap_confirm_stranded (ap_t *self, share_t *share, node_id_t id, uint64_t strandin
 void
 ap_review_stranded (ap_t *self, bool have_members_changed, uint64_t now);
 
+//  Call it when pushes of that partition may have been lost.
 void
-ap_tick_pings (ap_t *self, uint64_t now);
+ap_strand_partition (ap_t *self, uint32_t local, uint64_t now);
 
-//  Call it when this member refuses another's write, for example because it is full.
-void
-ap_note_refusal (ap_t *self, uint32_t local, uint64_t now);
-
-void
-ap_pinged (ap_t *self, node_id_t from, uint32_t local, uint64_t number, uint64_t now);
-
-void
-ap_ponged (ap_t *self, uint32_t local, uint64_t number, uint64_t now);
+//  True if the partition has no other in-sync replica that could confirm writes.
+bool
+ap_is_sole_replica (const ap_t *self, uint32_t local);
 
 #endif

@@ -4,6 +4,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "protocol/feature.h"
 #include "protocol/size_ceilings.h"
+#include "ap_ping.h"
 #include "ap_stranded.h"
 
 #define S_LEAVE_STEPS 4096 // Slots searched for shares to be dropped
@@ -315,8 +316,8 @@ s_on_ping_or_pong (ap_t *self, node_id_t from, const peer_message_t *message, ui
     const uint32_t local = (uint32_t) ping->partition / self->config.actors;
     if (message->type == PEER_AP_PING)
         ap_pinged (self, from, local, ping->number, now);
-    else
-        ap_ponged (self, local, ping->number, now);
+    else if (ap_ponged (self, local, ping->number, now))
+        ap_request_round (self, false, now);
     return true;
 }
 
