@@ -825,6 +825,7 @@ struct sim {
     struct mishaps *mishaps; // NULL: none
     totals_t totals;
     bool faults_on;
+    uint64_t faults_ended_at; // Later than plan.quiet if there had been too few faults by then
     bool is_working; // The workloads run, which they also do while a single member is sick
     uint64_t cut_until;
     peer_type_t lost_request; // In a scenario: no request of this type reaches the coordinator

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "protocol/feature.h"
 #include "storage/maps/map.h"
@@ -293,7 +294,7 @@ kept_side_settled (sim_t *sim, char *why, size_t size)
     for (uint32_t index = 0; index < S_KEYS; index++)
         ttl = self->keys[index].ttl > ttl ? self->keys[index].ttl : ttl;
     //  A renewal that was delayed during the faults may arrive afterward, and its reply may be lost.
-    uint64_t since = sim->plan.quiet + S_STRAGGLER_US;
+    uint64_t since = MAX (sim->plan.quiet, sim->faults_ended_at) + S_STRAGGLER_US;
     since = self->ended_at > since ? self->ended_at : since;
     if (remains && sim->now > since + (ttl + S_GRACE_MS + S_SLACK_MS) * 1000)
         sim_fail (sim, "%" PRIu64 " kept entries or records have outlived their owners", remains);

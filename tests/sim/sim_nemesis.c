@@ -654,5 +654,6 @@ nemesis_stop (sim_t *sim)
             process->paused_until = thaw;
     }
     kernel_end_pauses (sim, thaw);
+    sim->faults_ended_at = sim->now;
     TRACE (sim, "the faults are over");
 }
