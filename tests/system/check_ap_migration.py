@@ -99,7 +99,29 @@ def destroy_a_member_after_a_split():
         check_entries(cluster, "after a member that was cut off has been destroyed")
 
 
+def fill_up_unevenly():
+    """The others reach their limits first, and must still accept the writes that n1 has acknowledged."""
+    with Cluster(copies=3, partitions=4, profile="lan", sets={"memory.limit": "8000KiB"}) as cluster:
+        cluster.add("n1", "n2", "n3")
+        for name in cluster.nodes:
+            cluster.start(name, "--set", "cluster.expect=3", *(("--set", "memory.limit=8200KiB") if name == "n1" else ()))
+        for node in cluster.nodes.values():
+            node.ready()
+        cluster.wait_settled(3)
+        declare(cluster)
+        written = 0
+        with zgp.Peer(cluster.context, cluster.nodes["n1"].endpoint, 60) as peer:
+            for keys in BATCHES:
+                replies = peer.batch([("PUT", MAP, key, ENTRIES[key], None) for key in keys])
+                written += sum(reply.status == zgp.OK for reply in replies)
+        check(2000 < written < 6000, "%d entries were written" % written)
+        wait("every member has every entry",
+             lambda: all(node.ask(5, "STATS").value["ap_entries"] == written for node in cluster.living), 30)
+        cluster.wait_safe(3)
+
+
 def scenario():
+    fill_up_unevenly()
     destroy_a_member_after_a_split()
     leave_with_the_only_replica()
     destroy_members_when_safe()

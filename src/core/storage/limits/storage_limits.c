@@ -478,10 +478,30 @@ storage_make_room_of_node (storage_t *self, room_t room, bool is_in_order, uint6
     return s_make_node_room (self, &(s_write_t) { room, room.bytes, NULL, is_in_order, now }, true);
 }
 
+static bool
+s_fits_reserve (const limit_t *limit, uint64_t used, uint64_t more, unsigned halves)
+{
+    uint64_t reserve = account_slack (&limit->account) * halves / RESERVE_WHOLE;
+    return s_left (limit, used) >= (int64_t) more - (int64_t) reserve;
+}
+
+static bool
+s_fits_node_reserve (const storage_t *self, room_t room, unsigned halves)
+{
+    room_t usage = s_node_usage (self);
+    return s_fits_reserve (&limits_node (self)->entries, usage.entries, room.entries, halves)
+           && s_fits_reserve (&limits_node (self)->bytes, usage.bytes, room.bytes, halves);
+}
+
+//  The write is already acknowledged. Members fill up at slightly different moments, so without the reserve
+//  the last writes before a cluster is full would never get a second replica.
 room_verdict_t
 storage_make_room_for_merge (storage_t *self, room_t room, uint64_t now)
 {
-    return s_make_node_room (self, &(s_write_t) { room, room.bytes, NULL, false, now }, false);
+    room_verdict_t verdict = s_make_node_room (self, &(s_write_t) { room, room.bytes, NULL, false, now },
+                                               false);
+    return verdict == ROOM_NODE_FULL && s_fits_node_reserve (self, room, RESERVE_WHOLE) ? ROOM_READY
+                                                                                        : verdict;
 }
 
 bool
@@ -637,22 +657,14 @@ storage_review_alarms (storage_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  Workers and large commits
 
-static bool
-s_fits_reserve (const limit_t *limit, uint64_t used, uint64_t more, unsigned halves)
-{
-    uint64_t reserve = account_slack (&limit->account) * halves / RESERVE_WHOLE;
-    return s_left (limit, used) >= (int64_t) more - (int64_t) reserve;
-}
-
 bool
 storage_fits_worker_reserve (const storage_t *self, const map_t *map, room_t room, reserve_share_t share)
 {
     const eviction_t *own = map ? map->eviction : NULL;
-    room_t node = s_node_usage (self), usage = own ? limit_usage (self, own) : node;
+    room_t usage = own ? limit_usage (self, own) : (room_t) { 0, 0 };
     //  A full member still accepts and rebuilds replicas, which would otherwise use up the workers' reserve.
     unsigned halves = share == RESERVE_WHOLE && !self->cluster.alone ? 2 * share : share;
-    return s_fits_reserve (&limits_node (self)->entries, node.entries, room.entries, halves)
-           && s_fits_reserve (&limits_node (self)->bytes, node.bytes, room.bytes, halves)
+    return s_fits_node_reserve (self, room, halves)
            && (!own
                || (s_fits_reserve (&own->entries, usage.entries, room.entries, share)
                    && s_fits_reserve (&own->bytes, usage.bytes, room.bytes, share)));

@@ -21,7 +21,8 @@ room_verdict_t
 storage_make_room_of_map (storage_t *self, const map_t *map, room_t room, bool is_in_order, uint64_t now);
 room_verdict_t
 storage_make_room_of_node (storage_t *self, room_t room, bool is_in_order, uint64_t now);
-//  The same for an AP record from another member or the disk, which need not leave room for metadata.
+//  The same for an AP record from another member or the disk, which need not leave room for metadata, and
+//  may exceed the limits by a sixteenth.
 room_verdict_t
 storage_make_room_for_merge (storage_t *self, room_t room, uint64_t now);
 //  Replies TRYAGAIN for ROOM_LATER, and NOMEM for the other refusals. Returns false.
