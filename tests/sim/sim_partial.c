@@ -44,6 +44,7 @@ static struct {
     process_t *slow_voter;
     bool is_out;        // The victim has been quarantined as stuck
     bool has_slow_peer; // Another disk was seen to be slow before the victim could be judged
+    bool had_election;  // The cluster has been without a coordinator
     struct {
         uint64_t version, since;
     } locks[SIM_PARTITIONS_MAX]; // The oldest intent of each partition, and since when it has been that
@@ -178,7 +179,8 @@ s_slow_down_disks (sim_t *sim, uint64_t sync_time)
 static uint64_t
 s_outage_max (void)
 {
-    if (s_state.sickness == SICK_SLOW_VOTES)
+    //  A coordinator whose disk is the first to slow down rightly resigns. The election then has slow voters.
+    if (s_state.sickness == SICK_SLOW_VOTES || (s_state.sickness == SICK_ALL_DISKS && s_state.had_election))
         return S_WRITABLE / 2 + S_FAILOVER_SYNCS * s_state.sync_time;
     return s_state.sickness >= SICK_DISK ? S_WRITABLE_HUNG : S_WRITABLE;
 }
@@ -492,6 +494,7 @@ s_on_step (sim_t *sim, event_t *event)
             s_end_sickness (sim);
         if (!s_state.over)
             s_stay_sick (sim);
+        s_state.had_election |= !nemesis_coordinator (sim);
         s_report_requests (sim);
         s_check_view (sim, view);
         s_check_slow_member (sim, view);
