@@ -1,6 +1,6 @@
-//  sim_scenario_recover: the last copy in sync of a partition is lost with its disk, and an operator lets it
-//  go on from a copy that had left the set (durability 20). A copied data directory becomes a new member,
-//  and a quorum is forced.
+//  sim_scenario_recover: emergency procedures. An operator recovers a partition from a former replica after
+//  its last in-sync replica is lost (durability 20), turns a copied data directory into a new member, or
+//  forces a quorum.
 //  SPDX-License-Identifier: MPL-2.0
 #include <inttypes.h>
 #include <stdio.h>
