@@ -130,8 +130,8 @@ s_same (const view_t *view, const voters_t *set)
     return true;
 }
 
-//  All that are UP have answered since they were chosen: a majority must not depend on a member that died a
-//  moment ago.
+//  Every chosen voter that is not known to be dead has answered since it was chosen, including one that is
+//  leaving. A majority must not depend on a member that died a moment ago.
 static bool
 s_confirmed (const draft_t *draft, const voters_t *target)
 {
@@ -145,7 +145,7 @@ s_confirmed (const draft_t *draft, const voters_t *target)
     }
     for (unsigned index = 0; index < target->count; index++) {
         const peer_t *peer = peer_find (self, target->ids[index]);
-        if (target->ids[index] != self->id && member_is (draft->view, target->ids[index], MEMBER_UP)
+        if (target->ids[index] != self->id && !member_is (draft->view, target->ids[index], MEMBER_SUSPECT)
             && (!peer || peer->liveness.fresh_at < coord->target_at))
             return false;
     }

@@ -139,6 +139,31 @@ TEST (an_operator_changes_the_number_of_voters)
     grid_until (&s_grid, 5000, grid_healthy);
 }
 
+static bool
+s_victim_is_leaving (grid_t *grid)
+{
+    return member_is (grid_view (grid), grid_id (grid, s_victim), MEMBER_LEAVING);
+}
+
+//  One more failure would otherwise leave the three voters without a majority.
+TEST (fewer_voters_do_not_include_a_leaving_member_that_has_just_died)
+{
+    s_grid.config.voters_max = 5;
+    unsigned coordinator = grid_begin (&s_grid, 5);
+    const view_t *view = grid_view (&s_grid);
+    ck_assert (s_five_voters (&s_grid));
+    s_victim = grid_number (&s_grid, view->voters[view->voters[0] == grid_id (&s_grid, coordinator)]);
+    s_grid.idle_storage = true; // The member keeps its replicas, and therefore its vote
+    cluster_leave (s_grid.nodes[s_victim].cluster, s_grid.now);
+    grid_until (&s_grid, 5000, s_victim_is_leaving);
+
+    s_grid.nodes[s_victim].cut = true;
+    ck_assert_uint_eq (grid_admin (&s_grid, coordinator, "set voters 3", NULL), ZGRID_OK);
+    grid_until (&s_grid, 15000, s_three_voters);
+
+    ck_assert (!view_is_voter (grid_view (&s_grid), grid_id (&s_grid, s_victim)));
+}
+
 TEST (every_voter_may_die_one_after_another)
 {
     grid_begin (&s_grid, 5);
