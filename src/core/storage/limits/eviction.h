@@ -44,6 +44,7 @@ typedef struct {
     //  From the last plan (memory_targets.c)
     uint64_t owed;         // What its primaries still have to evict by their policy
     bool is_below_share;   // They hold so little that they should not evict for others
+    uint64_t peak_use;     // The most that the actor has used while only others must evict; otherwise 0
     uint64_t least_excess; // The lowest value of the current excess,
     uint64_t progress_at;  // and when it was reached
     bool is_overdue;       // It has not fallen for a long time

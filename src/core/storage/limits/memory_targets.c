@@ -288,7 +288,8 @@ s_plan_input (storage_t *self, const limit_t *limit, uint64_t used)
 static void
 s_plan (storage_t *self, eviction_t *scope, limit_t *limit, uint64_t used, uint64_t now)
 {
-    limit->owed = 0;
+    uint64_t peak_use = MAX (limit->peak_use, used);
+    limit->owed = limit->peak_use = 0;
     if (!limit->account.share)
         return;
     plan_input_t input = s_plan_input (self, limit, used);
@@ -303,6 +304,8 @@ s_plan (storage_t *self, eviction_t *scope, limit_t *limit, uint64_t used, uint6
     limit->is_below_share = plan.is_below_share;
     if (excess == 0 || is_paused || plan.room == 0)
         s_restart_patience (limit, 0, now);
+    else if (plan.primaries == 0)
+        limit->peak_use = peak_use;
     if ((excess || input.node.starved) && (input.node.reducible || self->cluster.learning))
         self->limits->short_until = now + S_SHORT_MS;
     if (is_paused || !s_may_evict (self, scope)

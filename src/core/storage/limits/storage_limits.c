@@ -326,6 +326,25 @@ s_should_help (const eviction_t *scope, room_t needed, room_t freed)
            && room_is_within (limit_excess (scope, needed), s_fraction (scope, PLAN_SMALL));
 }
 
+static bool
+s_fits_peak (limit_t *limit, uint64_t needed)
+{
+    return needed <= limit->peak_use || account_covers (&limit->account, needed);
+}
+
+//  A write often frees more than it stores, because entries are evicted whole and it may still fail. While
+//  the node is over its limit and the plan asks nothing of these primaries, later writes reuse that room.
+//  Otherwise they would drain the primaries for as long as the backups take to shrink.
+static bool
+s_reuse_freed_room (storage_t *self, eviction_t *scope, const s_write_t *write, room_t needed)
+{
+    if (!s_fits_peak (&scope->entries, needed.entries) || !s_fits_peak (&scope->bytes, needed.bytes)
+        || !s_can_evict_for (self, scope, needed, write->keep, write->now))
+        return false;
+    limit_settle (scope, needed);
+    return true;
+}
+
 static room_verdict_t
 s_evict_for_write (storage_t *self, eviction_t *scope, const s_write_t *write, room_t before)
 {
@@ -333,6 +352,8 @@ s_evict_for_write (storage_t *self, eviction_t *scope, const s_write_t *write, r
         return s_full (scope);
     scope->pressed_until = write->now + S_PRESSED_MS;
     room_t needed = room_plus (before, write->growth);
+    if ((scope->entries.peak_use || scope->bytes.peak_use) && s_reuse_freed_room (self, scope, write, needed))
+        return ROOM_READY;
     for (uint64_t count = 0; count == 0 || !s_fits (scope, needed); count++) {
         bool is_paid = room_is_within (needed, before),
              is_extra = count >= S_EVICT_MAX + write->growth.entries;

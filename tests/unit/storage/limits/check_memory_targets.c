@@ -262,6 +262,45 @@ TEST (a_write_during_a_reduction_evicts_only_what_it_needs)
     ck_assert_uint_eq (storage_stats (s_copies.storage[0])->entries, 300);
 }
 
+//  The test stands in for another storage actor, whose backups exceed the limit and do not shrink.
+TEST (small_writes_do_not_drain_the_primaries_while_the_backups_are_too_large)
+{
+    const uint64_t backups = UINT64_C (4) * S_LIMIT;
+    storage_config_t large = rig_config (1, 1), small = rig_config (1, 1);
+    large.policy = small.policy = MAP_POLICY_LRU;
+    small.memory_limit = S_LIMIT;
+    small.budgets = s_budgets = budgets_new ();
+    budgets_set_limits (s_budgets, &(memory_limits_t) { .bytes = S_LIMIT, .policy = MAP_POLICY_LRU });
+    copies_open_each (&s_copies, 2, 2, (const storage_config_t *[]) { &small, &large });
+    s_copies.view->level = VIEW_LEVEL;
+    s_copies.view->agreed.policy = MAP_POLICY_LRU;
+    s_set_fit (0, FIT_ENOUGH);
+    s_fill ("cache", 100);
+    s_run (1000);
+    account_t other = { .budget = &budgets_node (s_budgets)->bytes, .share = S_LIMIT };
+    account_settle (&other, backups);
+    account_report (&other, &(budget_report_t) { .reducible = backups,
+                                                 .backups = backups,
+                                                 .backup_count = 1,
+                                                 .reporters = 1,
+                                                 .settings = BUDGET_TOTAL (other.budget, settings) });
+    s_run (100);
+    const int64_t left = limits_bytes_left (s_copies.storage[0]);
+    ck_assert_int_lt (left, 0);
+
+    for (unsigned count = 0; count < 80; count++) {
+        char key[24];
+        snprintf (key, sizeof key, "key %u", (unsigned) ++s_id);
+        copies_ask (&s_copies, 0,
+                    &(copies_ask_t) { .op = OP_PUT, .id = s_id, .map = "cache", .key = key, .value = "v" });
+        s_run (5);
+        ck_assert_uint_eq (copies_reply (&s_copies, s_id)->status, ZGRID_OK);
+    }
+    int64_t freed = limits_bytes_left (s_copies.storage[0]) - left;
+    ck_assert_int_lt (freed, 2 * S_VALUE);
+    ck_assert_int_gt (freed, -2 * S_VALUE);
+}
+
 //  With one copy there are no backups to wait for, and older members cannot be asked for entries.
 TEST_LOOP (a_member_evicts_at_once_if_its_backups_cannot_help, 0, 2)
 {
