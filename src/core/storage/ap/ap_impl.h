@@ -304,10 +304,11 @@ typedef enum {
 //  that loses a write. *record is the remaining record.
 merge_t
     record_merge (ap_t *self, share_t *share, bytes_t key, uint64_t hash, ap_record_t *record, uint64_t now);
-//  For a share to be dropped: removes the present record once a replica has shown that it has a greater one,
-//  and counts it if a write is lost.
+//  For a share to be dropped: replaces the present record if a replica has a greater one, and counts it if a
+//  write is lost. If there is no room for that, `may_remove` allows removing the present record instead.
 void
-    record_yield (ap_t *self, share_t *share, bytes_t key, uint64_t hash, ap_record_t *record, uint64_t now);
+    record_yield (ap_t *self, share_t *share, bytes_t key, uint64_t hash, ap_record_t *record,
+                  bool may_remove, uint64_t now);
 //  pool_t.expire
 bool
     record_expire (void *arg, store_t *store, lookup_t *place, uint64_t now);

@@ -291,8 +291,11 @@ record_merge (ap_t *self, share_t *share, bytes_t key, uint64_t hash, ap_record_
     return MERGE_KNOWN;
 }
 
+//  The sender may crash before the greater record is on its disk. If this member had only removed its own,
+//  the key would then return to an older value than either.
 void
-record_yield (ap_t *self, share_t *share, bytes_t key, uint64_t hash, ap_record_t *record, uint64_t now)
+record_yield (ap_t *self, share_t *share, bytes_t key, uint64_t hash, ap_record_t *record, bool may_remove,
+              uint64_t now)
 {
     uint64_t wall = ap_wall (self, now);
     lookup_t place = store_find (share->store, hash, key);
@@ -300,7 +303,10 @@ record_yield (ap_t *self, share_t *share, bytes_t key, uint64_t hash, ap_record_
     if (!s_receive (self, record, wall) || !place.entry || !record_of (place.entry, &present)
         || !s_greater (record, &present))
         return;
-    self->stats.lost += s_is_loss (&present, record, wall);
+    const bool is_loss = s_is_loss (&present, record, wall);
+    if (record_merge (self, share, key, hash, record, now) != MERGE_REFUSED || !may_remove)
+        return;
+    self->stats.lost += is_loss;
     record_remove (self, share, &place);
 }
 

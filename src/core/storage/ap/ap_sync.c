@@ -235,8 +235,9 @@ s_merge_entry (ap_t *self, node_id_t from, bytes_t name, bytes_t key, ap_record_
     bool listed = ap_listed (self, local);
     ap_map_t *map = ap_map (self, name, listed);
     share_t *share = map ? ap_share (self, map, local, listed) : NULL;
+    //  A repair cannot get past a record that loses, so a full member could otherwise never drop its share.
     if (share && !listed && part_role (ap_row (self, local), from) != ROLE_NONE)
-        record_yield (self, share, key, hash, record, now);
+        record_yield (self, share, key, hash, record, ap_find_job (self, from, map, local) != NULL, now);
     if (!share || !listed)
         return MERGE_REFUSED;
     merge_t merged = record_merge (self, share, key, hash, record, now);

@@ -86,16 +86,20 @@ s_view_of_first (member_status_t status, bool learner)
 }
 
 //  Whoever hands over learns which of its writes are lost, although nobody answers while it is suspected, and
-//  also if all others know it as a learner already.
-TEST_LOOP (what_is_handed_over_and_lost_is_counted_once, 0, 6)
+//  also if all others know it as a learner already. From the seventh run on, its disk is full.
+TEST_LOOP (what_is_handed_over_and_lost_is_counted_once, 0, 8)
 {
     node_id_t present[] = { 2, 3 };
+    const bool is_full = _i >= 6;
     ap_net_start (2, (uint64_t) _i + 30);
+    if (is_full)
+        ap_net_keep ();
     s_put_many (0, 1, "before");
     ap_net_run (500);
     for (uint32_t other = 1; other < AP_NODES; other++)
         ap_net_cut (0, other, true);
     s_put_many (0, 1, "left");
+    ap_net.nodes[0].full = is_full;
     for (uint32_t partition = 0; partition < AP_PARTITIONS; partition++)
         ap_net_set_reps (partition, present, 2);
     s_view_of_first (MEMBER_SUSPECT, false);
@@ -108,7 +112,7 @@ TEST_LOOP (what_is_handed_over_and_lost_is_counted_once, 0, 6)
         ap_net_cut (0, other, false);
     ap_net_give_view (0);
     ap_net_run (5000);
-    s_view_of_first (MEMBER_UP, _i % 2);
+    s_view_of_first (MEMBER_UP, _i % 2 && !is_full);
     for (uint32_t index = 1; index < AP_NODES; index++)
         ap_net_give_view (index);
     ap_net_run (5000);
@@ -121,6 +125,43 @@ TEST_LOOP (what_is_handed_over_and_lost_is_counted_once, 0, 6)
         ap_net_expect (node, "key1", "left");
     }
     ap_net_check_converged ();
+    ap_net_stop ();
+}
+
+//  The replica pushes its write to a learner that does not know of its new role yet, and then crashes.
+TEST_LOOP (a_write_that_is_lost_in_a_crash_does_not_take_an_earlier_one_along, 0, 2)
+{
+    node_id_t present[] = { 2 };
+    ap_net_start (2, 7);
+    ap_net_keep ();
+    ap_net_put (0, "key", "oldest");
+    ap_net_run (500);
+    ap_net_cut (0, 1, true);
+    ap_net_put (0, "key", "acknowledged");
+    for (uint32_t partition = 0; partition < AP_PARTITIONS; partition++)
+        ap_net_set_reps (partition, present, 1);
+    s_view_of_first (MEMBER_SUSPECT, false);
+    ap_net_give_view (0);
+    ap_net_run (500);
+    s_view_of_first (MEMBER_UP, true);
+    ap_net_give_view (1);
+    ap_net_run (100);
+
+    const size_t synced = ap_net.nodes[1].journal.size;
+    ap_net.cut[1][0] = false;
+    if (_i)
+        ap_net_put (1, "key", "newest");
+    else
+        ck_assert_uint_eq (ap_net_ask (1, OP_DEL, "key", value_nil (), NULL).status, ZGRID_OK);
+    ap_net_run (100);
+    ap_net_end (1);
+    ap_net.nodes[1].journal.size = synced;
+    ap_net_return (1);
+
+    ap_net_cut (0, 1, false);
+    ap_net_give_view (1);
+    ap_net_run (5000);
+    ap_net_expect (1, "key", _i ? "newest" : NULL);
     ap_net_stop ();
 }
 
