@@ -13,6 +13,8 @@
 static redis_rig_t s_rig;
 static const char *s_reason;   // The error text of the replies; may be NULL
 static const char *s_busy_key; // Requests for it get BUSY; may be NULL
+static const char *s_late_key; // Requests for it get TIMEOUT; may be NULL
+static const char *s_lost_key; // Requests for it get no reply; may be NULL
 static buf_t s_keys;           // The keys that were sent, with a bar after each round
 
 //  Each partition has two replicas, except that of the key "a".
@@ -66,7 +68,7 @@ s_tear_down (void)
 {
     redis_rig_close (&s_rig);
     buf_clear (&s_keys);
-    s_reason = NULL;
+    s_reason = s_late_key = s_lost_key = NULL;
 }
 
 //  Commands end with a semicolon.
@@ -99,10 +101,14 @@ s_round (unsigned status)
     while (gateway_body (s_rig.gateway, &body) && wire_open (body.body, &reader))
         while (wire_next_request (&reader, &request) == WIRE_RECORD) {
             buf_add (&s_keys, request.key.data, request.key.size);
+            if (s_lost_key && bytes_is (request.key, s_lost_key))
+                continue;
             if (status != ZGRID_OK && s_reason)
                 wire_reply_error (&replies, request.id, status, s_reason);
             else if (s_busy_key && bytes_is (request.key, s_busy_key))
                 wire_reply_error (&replies, request.id, ZGRID_BUSY, "the queue is full");
+            else if (s_late_key && bytes_is (request.key, s_late_key))
+                wire_reply_error (&replies, request.id, ZGRID_TIMEOUT, "timed out");
             else
                 wire_reply (&replies, request.id, status, value_int (1), 1, NULL);
         }
@@ -189,6 +195,15 @@ TEST_LOOP (a_timeout_cancels_what_has_waited_but_not_what_is_sent_later, 0, 2)
     ck_assert_str_eq (strchr ((const char *) s_rig.said[0].data, '\n'),
                       "\n-" ORDER_CANCELLED "\r\n+OK\r\n+QUEUED\r\n-" ORDER_CANCELLED "\r\n-" ORDER_CANCELLED
                       "\r\n+OK\r\n");
+}
+
+//  MSET still waits for its other key when SETNX releases the last command.
+TEST (a_timeout_of_one_key_cancels_before_its_command_has_ended)
+{
+    s_late_key = "a";
+    s_lost_key = "b";
+    s_type ("MSET a 1 b 1;SETNX c 1;APPEND d 1;");
+    s_expect_rounds ("abc|");
 }
 
 //  The second connection's command shares a batch with a cancelled one, and must still be sent.

@@ -91,6 +91,7 @@ typedef struct {
     uint32_t left;
     unsigned failure;   // The status of the first error, whose meta is in request_scratch
     bool has_succeeded; // For some key
+    bool has_timed_out; // For some key
 } s_sum_t;
 
 //  Returns true after the last reply, unless the command has failed. Even then it waits for all replies, so
@@ -105,6 +106,9 @@ s_is_complete (redis_request_t *request, s_sum_t *sum, const reply_t *reply)
         buf_reset (request_scratch (request));
         buf_add (request_scratch (request), reply->meta.data, reply->meta.size);
     }
+    //  The router has already cancelled the commands that waited for this key. Held ones must not pass them.
+    if (sum->failure && !sum->has_timed_out)
+        sum->has_timed_out = request_cancel_after_timeout (request, reply);
     if (--sum->left || !sum->failure)
         return sum->left == 0;
     bool is_partial = sum->has_succeeded && op_info (sum->keys.op)->writes

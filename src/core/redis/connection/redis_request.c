@@ -566,6 +566,15 @@ s_fail_unavailable (redis_request_t *request, refusal_t reason, const char *text
         request_fail_unavailable (request, REDIS_CLUSTERDOWN);
 }
 
+bool
+request_cancel_after_timeout (redis_request_t *request, const reply_t *reply)
+{
+    if (reply->status != ZGRID_TIMEOUT && reply->status != ZGRID_MAYBE)
+        return false;
+    order_note_timeout (request);
+    return true;
+}
+
 void
 request_fail_status (redis_request_t *request, const reply_t *reply)
 {
@@ -585,8 +594,7 @@ request_fail_status (redis_request_t *request, const reply_t *reply)
         request_fail (request, REDIS_WRONG_TYPE);
         return;
     }
-    if (reply->status == ZGRID_TIMEOUT || reply->status == ZGRID_MAYBE)
-        order_note_timeout (request);
+    request_cancel_after_timeout (request, reply);
     if (reply->status == ZGRID_NOMEM)
         request->gateway->context.full_until = request->gateway->context.moment.now + GATEWAY_FULL_MS;
     wire_reply_text (reply, text);

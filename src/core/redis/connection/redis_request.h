@@ -79,6 +79,10 @@ request_fail_unavailable (redis_request_t *request, const char *error);
 //  Maps the grid's status to a Redis error (WRONGTYPE, OOM, CLUSTERDOWN…), by one table.
 void
 request_fail_status (redis_request_t *request, const reply_t *reply);
+//  For a command that will fail, but has to wait for more replies first. If this reply is a timeout, it
+//  cancels the later commands at once and returns true.
+bool
+request_cancel_after_timeout (redis_request_t *request, const reply_t *reply);
 //  True if an operation on strings has found a collection. The reply's value is then its type.
 static inline bool
 reply_found_collection (const reply_t *reply)
