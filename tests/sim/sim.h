@@ -128,7 +128,7 @@ typedef struct {
     double loss, duplication, stragglers; // Probabilities
     bool calm; // The faults are over: nothing is late by more than heartbeats stand
     uint64_t latency_max;
-    uint64_t carried[CHANNELS]; // Bytes that members have sent each other
+    uint64_t carried[CHANNELS]; // Bytes that members have sent each other, without link probes
     //  By channel and machines: when the link will have sent what it has. Only with plan_t.bandwidth.
     uint64_t busy_until[CHANNELS][SIM_SLOTS_MAX + 1][SIM_SLOTS_MAX + 1];
     uint64_t queued[SIM_SLOTS_MAX + 1][SIM_SLOTS_MAX + 1]; // Bytes given to the links of CHANNEL_DATA

@@ -144,6 +144,18 @@ s_trace (const sim_t *self, const event_t *event)
     }
 }
 
+//  The link monitor pads its probes, and sends them at a fixed rate while a member is slow.
+static bool
+s_is_link_probe (const event_t *event)
+{
+    peer_head_t head;
+    mp_reader_t reader;
+    uint32_t count;
+    peer_type_t type = peer_open (event_body (event), &head, &reader) ? peer_next (&reader, &count)
+                                                                      : PEER_NONE;
+    return type == PEER_PROBE || type == PEER_PROBE_ACK;
+}
+
 void
 network_send (sim_t *self, uint32_t from, uint32_t to, event_t *event)
 {
@@ -154,7 +166,7 @@ network_send (sim_t *self, uint32_t from, uint32_t to, event_t *event)
     event->slot = b;
     if (self->trace > 2)
         s_trace (self, event);
-    if (a != b && from != SIM_NOBODY && to != SIM_NOBODY)
+    if (a != b && from != SIM_NOBODY && to != SIM_NOBODY && !s_is_link_probe (event))
         network->carried[event->channel] += event->size;
     bool full = network->under_way[a][b] >= network->queue_max
                 || (self->plan.bandwidth
