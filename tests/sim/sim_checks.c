@@ -36,7 +36,8 @@ static struct {
     bool is_retracted;      // A later check has reported a fault
     bool has_finished;      // The last probes have begun; other judges wait until their locks are gone
     bool wants_victim;
-    process_t *victim; // Until the probes have succeeded without it
+    process_t *victim;         // Until the probes have succeeded without it
+    uint64_t leave_pending_at; // Checks that began before this time may have missed a member's leave
 } s_state;
 
 //  ------------------------------------------------------------------------------------------------
@@ -296,12 +297,28 @@ s_are_all_down (sim_t *sim)
     return true;
 }
 
+//  A check cannot foresee a request to leave that is still on its way to the coordinator.
+static bool
+s_is_leave_pending (const sim_t *sim)
+{
+    for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++) {
+        const process_t *process = s_member_at (sim, slot);
+        if (process && process->leaving
+            && view_member (check_newest (sim), process->id)->status != MEMBER_LEAVING)
+            return true;
+    }
+    return false;
+}
+
 static void
 s_on_step (sim_t *sim, event_t *event)
 {
     trouble_observe (sim);
+    if (s_is_leave_pending (sim))
+        s_state.leave_pending_at = sim->now + S_STEP; // It may be committed at any time until the next step
     s_state.is_retracted |= s_are_all_down (sim);
-    if (s_state.wants_victim && checks_say_safe (sim, trouble_last ()))
+    if (s_state.wants_victim && checks_say_safe (sim, trouble_last ())
+        && s_state.latest.began > s_state.leave_pending_at)
         s_destroy_member (sim);
     if (s_state.probing_since)
         s_judge_probes (sim);
