@@ -18,13 +18,22 @@ typedef struct {
     node_id_t without;
 } s_living_t;
 
+//  A founder that has not heard that its cluster exists starts over as a new member, although it has a disk.
+static bool
+s_will_return (const process_t *process)
+{
+    if (!process->disk)
+        return false;
+    const disk_state_t state = disk_state (process->disk);
+    return !state.lost && state.view && state.member == process->id;
+}
+
 static bool
 s_lives (const void *arg, node_id_t id)
 {
     const s_living_t *living = arg;
     const process_t *process = process_of (living->sim, id);
-    return id != living->without && process
-           && (process->alive || (process->disk && !disk_state (process->disk).lost));
+    return id != living->without && process && (process->alive || s_will_return (process));
 }
 
 //  Neither it nor one of its actors has stopped within the last second: its primaries may have asked for
