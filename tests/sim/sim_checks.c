@@ -176,7 +176,10 @@ s_judge_probes (sim_t *sim)
     bool is_retracted = s_state.is_retracted || sim->now > s_state.reported_at + S_FAILOVER;
     //  During a fault, the other workloads can keep a tiny log full.
     bool is_crowded_out = has_tiny_log && failed && failed->status == ZGRID_BUSY;
-    if (!failed || (!s_state.victim && !is_undisturbed && (is_retracted || is_crowded_out))) {
+    //  The link for forwarded requests may have been impaired after the probes began.
+    bool is_cut_off = failed && !s_can_forward (sim)
+                      && (failed->op == OP_SIZE || failed->op == OP_CHANGES || failed->op == OP_TRANSACT);
+    if (!failed || (!s_state.victim && !is_undisturbed && (is_retracted || is_crowded_out || is_cut_off))) {
         sim->totals.probes += !failed;
         s_state.probing_since = 0;
         if (s_state.victim && !process_at (sim, s_state.victim->slot)) // A mishap may have restarted it
