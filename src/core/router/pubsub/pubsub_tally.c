@@ -299,21 +299,23 @@ pubsub_tally_relayed (pubsub_t *self, topic_t *topic, node_id_t member, bytes_t 
     while (message_next (&reader, &message, &broken))
         count += tally_includes ((topic_kind_t) topic->kind, topic_name (topic), message.channel);
     topic_source_t *source = s_source (self, topic, member);
-    if (source)
+    if (source) {
         source->tally.count += count;
+        source->unreported += count;
+    }
     topic->passed += count;
     pubsub_tally_changed (self, topic);
 }
 
-//  After a restart, messages from the old process cannot be told from those of the new one, so it is assumed
-//  that everything since the join has arrived.
+//  After a restart, the unreported messages may include some of the old process. That hides nothing, because
+//  the end of a process that has published counts as a loss anyway (pubsub_senders.c).
 static bool
-s_shows_early_loss (const pubsub_t *self, const topic_t *topic, const message_tally_t *tally,
+s_shows_early_loss (const pubsub_t *self, const topic_t *topic, const topic_source_t *source,
                     const tally_entry_t *first)
 {
     uint64_t subscribed_ms = sooner (self->now - topic->subscribed_at,
                                      self->now - self->tallies.checked_since);
-    return tally_shows_early_loss (first, tally->process ? first->since_join : tally->count, subscribed_ms);
+    return tally_shows_early_loss (first, source->unreported, subscribed_ms);
 }
 
 //  The gateways will expect one more message than they receive.
@@ -344,8 +346,8 @@ s_check_entry (pubsub_t *self, const message_t *report, const tally_entry_t *ent
     if (!source)
         return;
     uint64_t process = tally_process (report->number);
-    bool has_early_loss = source->tally.process != process
-                          && s_shows_early_loss (self, topic, &source->tally, entry);
+    bool has_early_loss = source->tally.process != process && s_shows_early_loss (self, topic, source, entry);
+    source->unreported = 0;
     source->is_final = report->number & TALLY_IS_FINAL;
     if (tally_shows_loss (&source->tally, process, entry->count) || has_early_loss)
         s_pass_on_loss (self, topic);

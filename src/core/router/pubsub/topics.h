@@ -19,6 +19,7 @@ typedef enum { TOPIC_HOP_MESH, TOPIC_HOP_LOCAL, TOPIC_HOPS } topic_hop_t;
 typedef struct {
     uint64_t member;
     message_tally_t tally;
+    uint64_t unreported; // Messages since the member's last report for this topic
     bool is_final; // The member's process has reported its final count
 } topic_source_t;
 

@@ -97,6 +97,33 @@ TEST_LOOP (the_crash_of_a_replica_disconnects_subscribers_only_if_it_had_a_publi
     ck_assert (s_is_open (s_client) == !_i);
 }
 
+//  The new process's first report already counts a message, which has arrived only in the first run.
+TEST_LOOP (losing_the_first_message_of_a_restarted_replica_disconnects, 0, 2)
+{
+    const tally_entry_t first = {
+        .kind = TOPIC_CHANNEL, .name = bytes_str ("news"), .count = 1, .since_join = 1, .last_age = 1
+    };
+    buf_t report = BUF_INIT, body = BUF_INIT;
+    s_start_with_replica ("sentinel", "SUBSCRIBE news\r\n");
+    s_lose_member (S_CRASHES);
+    s_wait_for_verdict ();
+    s_restart_member ();
+    ck_assert (s_is_open (s_client));
+    if (_i == 0) {
+        message_add (&body, &(message_t) { 2, bytes_str ("news"), 1, bytes_str ("hello") });
+        pubsub_relay (s_local, bytes_of ("cnews", sizeof "cnews"), buf_bytes (&body));
+        buf_reset (&body);
+    }
+    tally_add_entry (&report, &first);
+    message_add (&body, &(message_t) { 2, bytes_str (TALLY_CHANNEL), TALLY_FLAGS + 1, buf_bytes (&report) });
+    pubsub_relay (s_local, TALLY_TOPIC, buf_bytes (&body));
+    buf_clear (&report);
+    buf_clear (&body);
+    s_run (2 * TALLY_REPEAT_MS);
+    ck_assert (s_is_open (s_client) == !_i);
+    ck_assert (s_is_open (s_bystander));
+}
+
 TEST (a_replica_announces_its_first_publisher_before_it_acknowledges_a_message)
 {
     s_start_with_replica ("sentinel", "SUBSCRIBE news\r\n");
