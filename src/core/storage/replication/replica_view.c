@@ -256,6 +256,7 @@ s_renew (storage_t *self, partition_t *part, const part_t *row, uint64_t now)
         parking_redirect (self, part, now);
     s_set_role (self, part, ROLE_BACKUP, now); // With all data that there is
     replica_begin (self, part, start, JOURNAL_BEGINS_EMPTY);
+    jumps_add (part->jumps, (part_jump_t) { .to = start }); // Otherwise the gap would pass for lost entries
 }
 
 //  A member that is listed beside other replicas in the first row that it sees is a founder that has missed
