@@ -230,7 +230,8 @@ static void
 s_judge_deliveries (sim_t *sim, uint64_t claimed_at)
 {
     uint32_t from, to;
-    if (claimed_at > trouble_last () + S_UNDELIVERED
+    //  Members test their ports only while the cluster has a coordinator.
+    if (claimed_at > trouble_last () + S_UNDELIVERED && claimed_at > trouble_leaderless_at () + S_UNDELIVERED
         && s_find_undelivered (sim, claimed_at - S_UNDELIVERED, &from, &to))
         sim_fail (sim,
                   "I13: check said healthy at %.3f, but no message of n%" PRIu32 " has reached n%" PRIu32

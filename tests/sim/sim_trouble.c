@@ -55,6 +55,12 @@ trouble_last (void)
     return s_state.last;
 }
 
+uint64_t
+trouble_leaderless_at (void)
+{
+    return s_state.leaderless_at;
+}
+
 static void
 s_note (const process_t *process, s_cause_t cause, uint64_t until)
 {

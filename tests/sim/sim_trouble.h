@@ -16,6 +16,9 @@ void
 //  does not count, because no health check can overlook it.
 uint64_t
     trouble_last (void);
+//  When the cluster last lacked a coordinator or a quorum.
+uint64_t
+trouble_leaderless_at (void);
 
 //  True if the finding blames a member, although nothing was wrong with that member or with the one that was
 //  asked.
