@@ -735,13 +735,15 @@ admin_post (cluster_t *self, const peer_message_t *message)
 static admin_t *
 s_place (cluster_t *self)
 {
-    for (unsigned index = 0; index < CLUSTER_ADMIN_MAX; index++) {
-        admin_t *admin = &self->admins[index];
-        //  The answer was not fetched for a long time
-        if (admin->number == 0 || (admin->answered && self->now - admin->until > 12 * CLUSTER_ADMIN_MS))
+    admin_t *abandoned = NULL;
+    for (admin_t *admin = self->admins; admin < self->admins + CLUSTER_ADMIN_MAX; admin++) {
+        if (admin->number == 0)
             return admin;
+        //  Nobody has fetched the result, although the request was answered or timed out a while ago.
+        if (!abandoned && self->now > admin->until + CLUSTER_ADMIN_MS)
+            abandoned = admin;
     }
-    return NULL;
+    return abandoned;
 }
 
 //  Returns false if out of memory.

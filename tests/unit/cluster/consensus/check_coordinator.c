@@ -479,6 +479,25 @@ TEST (requests_are_carried_out_or_refused_with_a_sentence)
     grid_until (&s_grid, 5000, grid_healthy);
 }
 
+//  The coordinator refuses the first request at once, and the others arrive before that answer is fetched.
+TEST (a_request_keeps_its_place_until_it_is_fetched_or_abandoned)
+{
+    const bytes_t words[] = { bytes_str ("refound"), bytes_str ("accept-data-loss") };
+    cluster_t *cluster = s_grid.nodes[grid_begin (&s_grid, 3)].cluster;
+    uint64_t first = cluster_admin (cluster, words, 2, s_grid.now);
+    unsigned more = 0, status;
+    const char *text;
+    while (more < 100 && cluster_admin (cluster, words, 2, s_grid.now))
+        more++;
+    ck_assert_uint_lt (more, 100);
+    ck_assert (cluster_answer (cluster, first, &status, &text, s_grid.now));
+    ck_assert_uint_eq (status, ZGRID_MISMATCH);
+
+    grid_run (&s_grid, 11000);
+    for (unsigned count = 0; count < more; count++)
+        ck_assert (cluster_admin (cluster, words, 2, s_grid.now));
+}
+
 TEST (an_operator_moves_a_copy_and_a_primary)
 {
     grid_begin (&s_grid, 3);
