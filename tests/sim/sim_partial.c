@@ -45,6 +45,7 @@ static struct {
     bool is_out;        // The victim has been quarantined as stuck
     bool has_slow_peer; // Another disk was seen to be slow before the victim could be judged
     bool had_election;  // The cluster has been without a coordinator
+    bool was_slow;      // The victim has been quarantined as slow
     struct {
         uint64_t version, since;
     } locks[SIM_PARTITIONS_MAX]; // The oldest intent of each partition, and since when it has been that
@@ -179,8 +180,10 @@ s_slow_down_disks (sim_t *sim, uint64_t sync_time)
 static uint64_t
 s_outage_max (void)
 {
-    //  A coordinator whose disk is the first to slow down rightly resigns. The election then has slow voters.
-    if (s_state.sickness == SICK_SLOW_VOTES || (s_state.sickness == SICK_ALL_DISKS && s_state.had_election))
+    //  A member whose disk is the first to slow down rightly resigns or is quarantined, as long as the other
+    //  disks are idle. The election or failover then has slow voters.
+    if (s_state.sickness == SICK_SLOW_VOTES
+        || (s_state.sickness == SICK_ALL_DISKS && (s_state.had_election || s_state.was_slow)))
         return S_WRITABLE / 2 + S_FAILOVER_SYNCS * s_state.sync_time;
     return s_state.sickness >= SICK_DISK ? S_WRITABLE_HUNG : S_WRITABLE;
 }
@@ -432,6 +435,7 @@ s_check_slow_member (sim_t *sim, const view_t *view)
         s_state.has_slow_peer = s_is_other_disk_busy (sim);
     if (s_state.sickness == SICK_ALL_DISKS && s_state.has_slow_peer && member_is_slow (member))
         sim_fail (sim, "I10: n%" PRIu32 " is quarantined, although all disks are slow", victim->slot);
+    s_state.was_slow |= member_is_slow (member);
     bool is_stuck = s_state.sickness == SICK_STUCK_ACTOR || s_state.sickness == SICK_STUCK_JOURNAL;
     bool is_out = is_stuck && member && member->quarantined == LINK_STUCK;
     if (s_state.is_out && !is_out && !s_state.over)
