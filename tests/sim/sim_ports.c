@@ -153,9 +153,9 @@ s_tick (process_t *process)
                                             .own_id = process->id } };
     const member_t *own = process->view ? view_member (process->view, process->id) : NULL;
     uint64_t now = process_local (process);
-    bool is_current = own && lease_valid (&process->lease, own->generation, now)
-                      && cluster_active_coordinator (process->cluster);
-    port_check_tick (&member->check, process->view, is_current, &member->alarms, now);
+    bool has_lease = own && lease_valid (&process->lease, own->generation, now);
+    port_check_tick (&member->check, process->view, has_lease, cluster_active_coordinator (process->cluster),
+                     &member->alarms, now);
 }
 
 static void

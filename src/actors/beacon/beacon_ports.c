@@ -53,14 +53,14 @@ beacon_look_at_ports (beacon_t *self)
 {
     const member_t *own = self->view ? view_member (self->view, self->id) : NULL;
     bool has_lease = own && lease_valid (self->lease, own->generation, self->now);
-    bool is_current = has_lease && cluster_active_coordinator (self->cluster);
+    bool has_coordinator = cluster_active_coordinator (self->cluster);
     const alarm_t *alarm = &self->alarms.own.list[FINDING_BLOCKED_PORT - ALARM_FIRST];
     uint64_t raised = alarm->count;
     bool stood = alarm->stands;
     uint64_t next = probes_turn (&self->port_probes, s_on_outcome, self, self->now);
     uint32_t running = self->port_probes.count;
-    next = sooner (next,
-                   port_check_tick (&self->port_check, self->view, is_current, &self->alarms.own, self->now));
+    next = sooner (next, port_check_tick (&self->port_check, self->view, has_lease, has_coordinator,
+                                          &self->alarms.own, self->now));
     if (alarm->count != raised || alarm->stands != stood)
         beacon_publish_own_alarm (self, FINDING_BLOCKED_PORT);
     return self->port_probes.count > running ? 0 : next;

@@ -346,11 +346,12 @@ s_update_alarm (const s_tick_t *tick, alarms_t *alarms)
 }
 
 uint64_t
-port_check_tick (port_check_t *self, const view_t *view, bool is_current, alarms_t *alarms, uint64_t now)
+port_check_tick (port_check_t *self, const view_t *view, bool has_lease, bool has_coordinator,
+                 alarms_t *alarms, uint64_t now)
 {
     const member_t *own = view ? view_member (view, self->own_id) : NULL;
     //  A quarantined member has no lease, but still receives views. Its own firewall may be the cause.
-    const s_tick_t tick = { self, view, own && (is_current || own->quarantined), now };
+    const s_tick_t tick = { self, view, own && has_coordinator && (has_lease || own->quarantined), now };
     port_target_t *const end = self->targets + PORT_CHECK_TARGETS;
     for (port_target_t *target = self->targets; target < end; target++) {
         const member_t *member = own && target->node ? view_member (view, target->node) : NULL;

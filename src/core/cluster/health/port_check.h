@@ -70,9 +70,9 @@ port_check_on_result (port_check_t *self, node_id_t node, uint16_t port, port_re
 
 //  Judges the results so far, starts the attempts that are due, and keeps FINDING_BLOCKED_PORT in `alarms`
 //  up to date. `view` may be NULL. Returns the milliseconds until the next call, which is also needed after
-//  each result. `is_current` says that this member has a lease and the cluster has a coordinator. Without a
-//  coordinator, the view may still list a member whose control port now belongs to its replacement.
+//  each result. Without a coordinator, the view may still list the ports of a member's earlier start, or a
+//  member whose control port now belongs to its replacement.
 uint64_t
-port_check_tick (port_check_t *self, const view_t *view, bool is_current, alarms_t *alarms, uint64_t now);
+port_check_tick (port_check_t *self, const view_t *view, bool has_lease, bool has_coordinator, alarms_t *alarms, uint64_t now);
 
 #endif

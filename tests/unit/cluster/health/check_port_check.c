@@ -18,7 +18,7 @@ static struct {
     node_id_t node; // Its ports from `first` to `last` fail. With ANY, those of all members do.
     uint16_t first, last;
     port_result_t failure;
-    bool hears, is_current;
+    bool hears, has_lease, has_coordinator;
     struct {
         node_id_t node;
         uint16_t port;
@@ -81,7 +81,7 @@ s_open (uint32_t members, uint16_t actors)
     }
     s_world.check = (port_check_t) { .io = { NULL, s_dial, s_heard_at, s_announce }, .own_id = 1 };
     s_world.now = 1000;
-    s_world.is_current = true;
+    s_world.has_lease = s_world.has_coordinator = true;
     s_world.failure = PORT_FAILED;
 }
 
@@ -104,7 +104,8 @@ s_run (uint64_t duration)
                                       s_world.attempts[at].result);
                 s_world.attempts[at] = s_world.attempts[--s_world.pending];
             }
-        port_check_tick (&s_world.check, &s_world.view, s_world.is_current, &s_world.alarms, s_world.now);
+        port_check_tick (&s_world.check, &s_world.view, s_world.has_lease, s_world.has_coordinator,
+                         &s_world.alarms, s_world.now);
     }
     const alarm_t *alarm = &s_world.alarms.list[FINDING_BLOCKED_PORT - ALARM_FIRST];
     return alarm_is_on (alarm, s_world.now) ? alarm->map : "";
@@ -156,7 +157,7 @@ TEST_LOOP (a_member_that_may_not_be_running_is_not_blamed, 0, 6)
     s_world.members[1].status = _i >= 1 && _i <= 3 ? MEMBER_SUSPECT : MEMBER_UP;
     s_world.members[1].quarantined = _i == 2 ? LINK_REPLICATION : LINK_NONE;
     s_world.members[1].stopping = _i == 4;
-    s_world.is_current = _i != 5;
+    s_world.has_lease = _i != 5;
     s_world.hears = _i >= 3; // It may have restarted with other ports than the view lists
     ck_assert_str_eq (s_run (100000), "");
     ck_assert_uint_eq (s_world.warnings, 0);
@@ -199,11 +200,22 @@ TEST (a_quarantined_member_reports_its_own_firewall)
 {
     s_open (2, 2);
     s_world.members[0].quarantined = LINK_REPLICATION;
-    s_world.is_current = false;
+    s_world.has_lease = false;
     s_block (ANY, REPLICATION, REPLICATION + 1);
     ck_assert_str_eq (s_run (S_PROMISE_MS), "ports 3400, 3401 (node.storage_peer) of member n2");
     s_world.view.members_count = 1;
     ck_assert_str_eq (s_run (S_STEP_MS), "");
+}
+
+//  The other member may have restarted with new ports, which no view can list until the quorum is back.
+TEST (a_quarantined_member_blames_no_firewall_without_a_coordinator)
+{
+    s_open (2, 2);
+    s_world.members[0].quarantined = LINK_REPLICATION;
+    s_world.has_lease = s_world.has_coordinator = false;
+    s_world.hears = true;
+    s_block (ANY, REPLICATION, REPLICATION + 1);
+    ck_assert_str_eq (s_run (100000), "");
 }
 
 TEST_LOOP (every_port_of_a_range_is_tested_and_its_ends_at_once, 0, 16)
