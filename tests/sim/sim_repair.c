@@ -203,6 +203,16 @@ s_take_member_away (sim_t *sim)
         s_state.holders[partition] &= ~(UINT64_C (1) << victim->slot);
 }
 
+//  The commit index on disk lags behind, and a learner fetches the entries beyond it again.
+static uint64_t
+s_uncommitted_bytes (const partition_t *part)
+{
+    uint64_t bytes = 0;
+    for (uint64_t seq = part->commit + 1; seq > part->log.base && seq <= oplog_last (&part->log); seq++)
+        bytes += oplog_entry (&part->log, seq).size;
+    return bytes;
+}
+
 //  A snapshot with entries that its disk does not know to be committed is of no use to a learner.
 static void
 s_on_return (sim_t *sim, event_t *event)
@@ -210,8 +220,11 @@ s_on_return (sim_t *sim, event_t *event)
     const process_t *process = sim->at[s_state.slot];
     for (uint32_t partition = 0; process->actors_count && partition < sim->plan.partitions; partition++) {
         storage_t *storage = process->actors[partition % process->actors_count].storage;
-        if (replica_find (storage, partition)->recovery->has_newer_entries)
+        const partition_t *part = replica_find (storage, partition);
+        if (part->recovery->has_newer_entries)
             s_state.holders[partition] &= ~(UINT64_C (1) << process->slot);
+        else if (replica_is (part, REPLICA_LOADED))
+            s_state.rebuilt += s_uncommitted_bytes (part);
     }
     s_state.phase = S_REPAIRING;
     if (choose_if (sim->seed, "busy repair", 0.5))
