@@ -91,7 +91,8 @@ s_shrinks (sim_t *sim)
     for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++) {
         const process_t *process = process_at (sim, slot);
         const view_t *view = check_newest (sim);
-        living += process && !(view && member_is (view, process->id, MEMBER_SUSPECT));
+        const member_t *member = process && view ? view_member (view, process->id) : NULL;
+        living += member && member->status != MEMBER_SUSPECT;
         leaving = leaving || (process && process->leaving);
     }
     return leaving && living <= 3;
