@@ -73,6 +73,7 @@ port_check_on_result (port_check_t *self, node_id_t node, uint16_t port, port_re
 //  each result. Without a coordinator, the view may still list the ports of a member's earlier start, or a
 //  member whose control port now belongs to its replacement.
 uint64_t
-port_check_tick (port_check_t *self, const view_t *view, bool has_lease, bool has_coordinator, alarms_t *alarms, uint64_t now);
+port_check_tick (port_check_t *self, const view_t *view, bool has_lease, bool has_coordinator,
+                 alarms_t *alarms, uint64_t now);
 
 #endif
