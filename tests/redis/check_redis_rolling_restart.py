@@ -3,14 +3,51 @@
 
 SPDX-License-Identifier: MPL-2.0
 """
+import contextlib
 import signal
+import socket
+import threading
 
 import servers
 from rolling import RedisClient, RollingSite
 from servers import check, log_in, say, wait
 
 KEYS = 64
+VALUE_BYTES = 600000  # Two values exceed the log that a partition keeps for a missing replica
 KEEPS_QUORUM = servers.cluster.KEEPS_QUORUM
+WAITS_FOR_LEARNER = "still serving until another member has caught up"
+
+
+class MigrationGate:
+    """A proxy for a member's migration port, which passes nothing on until it is opened."""
+
+    def __init__(self, host):
+        self.target = (host, servers.cluster.free_ports(host, 1)[0])
+        self.listener = socket.create_server((host, 0))
+        self.flags = ("--set", "cluster.move_endpoint=tcp://%s:%d" % self.target,
+                      "--set", "node.advertise_ports=%d=%d" % (self.target[1], self.listener.getsockname()[1]))
+
+    def open(self):
+        threading.Thread(target=self._accept, daemon=True).start()
+
+    def _accept(self):
+        while True:
+            caller, _ = self.listener.accept()
+            try:
+                member = socket.create_connection(self.target)
+            except OSError:
+                caller.close()
+                continue
+            for ends in (caller, member), (member, caller):
+                threading.Thread(target=self._copy, args=ends, daemon=True).start()
+
+    @staticmethod
+    def _copy(source, sink):
+        with contextlib.suppress(OSError):
+            while data := source.recv(65536):
+                sink.sendall(data)
+        with contextlib.suppress(OSError):
+            sink.shutdown(socket.SHUT_RDWR)
 
 
 def restart_under_load(site):
@@ -27,33 +64,34 @@ def restart_under_load(site):
 
 
 def stop_too_early(site):
-    """Returns once n2 is waiting for n1, which catches up very slowly."""
+    """Returns once n2 is waiting for n1, which cannot catch up until the returned gate is opened."""
     site.wait_safe(3, 60)
     site.nodes["n1"].leave()
     with log_in(site, site.nodes["n3"]) as client:
         for key in range(KEYS):
-            check(client.value("SET", key, site.dice.randbytes(500000)) == b"OK", "a write fails without n1")
-    site.tool("rebalance", "--rate", "262144", "--no-wait")
-    site.begin("n1").ready()
+            check(client.value("SET", key, site.dice.randbytes(VALUE_BYTES)) == b"OK", "a write fails without n1")
+    gate = MigrationGate(site.nodes["n1"].host)
+    warnings = site.said("n2").count(WAITS_FOR_LEARNER)
+    site.begin("n1", *gate.flags).ready()
     check(not site.probe("n1"), "n1 claims to have caught up")
     site.nodes["n2"].send(signal.SIGTERM)
-    wait("n2 to say why it waits", lambda: "still serving until another member has caught up" in site.said("n2"), 30)
+    wait("n2 to say why it waits", lambda: site.said("n2").count(WAITS_FOR_LEARNER) > warnings, 30)
+    return gate
 
 
 def wait_for_the_learner(site):
-    stop_too_early(site)
-    site.tool("rebalance", "--rate", "0", "--no-wait")
+    stop_too_early(site).open()
     check(site.nodes["n2"].process.wait(120) == 0, "n2 fails to stop")
     with log_in(site, site.nodes["n3"]) as client:
-        check([client.value("STRLEN", key) for key in range(KEYS)] == [500000] * KEYS, "keys are unavailable without n2")
+        check([client.value("STRLEN", key) for key in range(KEYS)] == [VALUE_BYTES] * KEYS, "keys are unavailable without n2")
     site.begin("n2").ready()
 
 
 def interrupt_the_wait(site):
-    stop_too_early(site)
+    gate = stop_too_early(site)
     check(site.nodes["n2"].leave(30) == 0 and "the wait was interrupted" in site.said("n2"), "a second signal has no effect")
     site.begin("n2").ready()
-    site.tool("rebalance", "--rate", "0", "--no-wait")
+    gate.open()
     site.wait_safe(3, 60)
 
 
@@ -97,8 +135,7 @@ def stop_all(site):
 
 
 def scenario():
-    #  With an actor for each partition, the first batches would copy everything despite the rate limit.
-    with RollingSite({"storage.actors": 4}, profile="lan") as site:
+    with RollingSite(profile="lan") as site:
         site.serve()
         for step in (restart_under_load, wait_for_the_failed_voter, interrupt_the_wait_for_the_voter, wait_for_the_learner,
                      interrupt_the_wait, stop_all):
