@@ -305,10 +305,10 @@ typedef enum {
 merge_t
     record_merge (ap_t *self, share_t *share, bytes_t key, uint64_t hash, ap_record_t *record, uint64_t now);
 //  For a share to be dropped: replaces the present record if a replica has a greater one, and counts it if a
-//  write is lost. If there is no room for that, `may_remove` allows removing the present record instead.
+//  write is lost. With `is_forced`, neither the memory limit nor a full disk prevents that.
 void
     record_yield (ap_t *self, share_t *share, bytes_t key, uint64_t hash, ap_record_t *record,
-                  bool may_remove, uint64_t now);
+                  bool is_forced, uint64_t now);
 //  pool_t.expire
 bool
     record_expire (void *arg, store_t *store, lookup_t *place, uint64_t now);

@@ -294,7 +294,7 @@ record_merge (ap_t *self, share_t *share, bytes_t key, uint64_t hash, ap_record_
 //  The sender may crash before the greater record is on its disk. If this member had only removed its own,
 //  the key would then return to an older value than either.
 void
-record_yield (ap_t *self, share_t *share, bytes_t key, uint64_t hash, ap_record_t *record, bool may_remove,
+record_yield (ap_t *self, share_t *share, bytes_t key, uint64_t hash, ap_record_t *record, bool is_forced,
               uint64_t now)
 {
     uint64_t wall = ap_wall (self, now);
@@ -304,10 +304,9 @@ record_yield (ap_t *self, share_t *share, bytes_t key, uint64_t hash, ap_record_
         || !s_greater (record, &present))
         return;
     const bool is_loss = s_is_loss (&present, record, wall);
-    if (record_merge (self, share, key, hash, record, now) != MERGE_REFUSED || !may_remove)
-        return;
-    self->stats.lost += is_loss;
-    record_remove (self, share, &place);
+    if (record_merge (self, share, key, hash, record, now) == MERGE_REFUSED && is_forced
+        && s_put (self, share, &place, record, now))
+        self->stats.lost += is_loss;
 }
 
 void

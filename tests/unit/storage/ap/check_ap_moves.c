@@ -165,6 +165,39 @@ TEST_LOOP (a_write_that_is_lost_in_a_crash_does_not_take_an_earlier_one_along, 0
     ap_net_stop ();
 }
 
+//  The former replica's disk is full when its handover learns of the newer write, which a crash then undoes.
+TEST (a_full_former_replica_keeps_the_write_that_has_replaced_its_own)
+{
+    node_id_t present[] = { 2 };
+    ap_net_start (2, 7);
+    ap_net_keep ();
+    ap_net_put (0, "key", "oldest");
+    ap_net_run (500);
+    ap_net_cut (0, 1, true);
+    ap_net_put (0, "key", "acknowledged");
+    ap_net_run (50);
+    const size_t synced = ap_net.nodes[1].journal.size;
+    ap_net_put (1, "key", "newest");
+    ap_net.nodes[0].full = true;
+    for (uint32_t partition = 0; partition < AP_PARTITIONS; partition++)
+        ap_net_set_reps (partition, present, 1);
+    ap_net_give_view (0);
+    ap_net_give_view (1);
+
+    ap_net_cut (0, 1, false);
+    for (unsigned passed = 0; passed < 5000 && !ap_stats (ap_net.nodes[0].ap).lost; passed++)
+        ap_net_run (1);
+    ck_assert_uint_eq (ap_stats (ap_net.nodes[0].ap).lost, 1);
+    ap_net_end (1);
+    ap_net.nodes[1].journal.size = synced;
+    ap_net_return (1);
+
+    ap_net_give_view (1);
+    ap_net_run (5000);
+    ap_net_expect (1, "key", "newest");
+    ap_net_stop ();
+}
+
 //  Everybody who is listed must have it before it goes: not just one of them, and not while they refuse it.
 TEST (who_hands_over_keeps_it_until_all_have_it)
 {
