@@ -9,7 +9,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import * as zgrid from '../index.js';
 import { Machine } from '../lib/core.js';
 import { Request } from '../lib/request.js';
-import { Server, rejects, runChecks, same, waitFor } from './harness.js';
+import { Server, rejects, runChecks, same, server, waitFor } from './harness.js';
 
 const rows = (count, value) => Array.from({ length: count }, (_, at) => [`row/${at}`, value]);
 const block = (milliseconds) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, milliseconds);
@@ -78,12 +78,19 @@ const checks = {
     const [map, { open }] = [grid.map('large', { codec: 'bytes' }), grid.sockets.machine];
     let most = 0;
     open.set = (id, request) => {
-      most = Math.max(most, open.size + 1);
-      return Map.prototype.set.call(open, id, request);
+      Map.prototype.set.call(open, id, request);
+      most = Math.max(most, [...open.values()].filter(({ bulkCall }) => bulkCall).length);
+      return open;
     };
-    await map.setMany(rows(60, Buffer.alloc(1 << 20)));
+    //  A running server may answer as fast as a slow client sends, and then the window never fills.
+    let load;
+    await server.whileFrozen(async () => {
+      load = map.setMany(rows(60, Buffer.alloc(1 << 20)));
+      await waitFor(() => most >= 16);
+    });
+    await load;
     delete open.set;
-    assert.ok(most >= 16 && most <= 17, `${most} requests were open at once`); // One may be the client's own.
+    same(most, 16);
     same(await map.deleteMany(rows(60).map(([key]) => key)), 60);
   },
 
