@@ -277,6 +277,8 @@ def check_full_map(site: SecuredSite, clients: Clients, grid: zgrid.Grid) -> Non
 
     large = "x" * 900
     clients.demand("own full {full}NAME %d 0" % TTL_MS)
+    #  These programs have just started, and a cold JVM can take longer to connect than their short timeout allows.
+    clients.demand("wait owned %d" % WAIT_MS)
     clients.demand("update swapped=1 removed=1 kept=1")
     clients.follow("full", "{full}")
     site.admin("map", "full", "max_bytes", "1")
