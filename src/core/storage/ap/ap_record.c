@@ -304,6 +304,7 @@ record_yield (ap_t *self, share_t *share, bytes_t key, uint64_t hash, ap_record_
         || !s_greater (record, &present))
         return;
     const bool is_loss = s_is_loss (&present, record, wall);
+    //  A forced record stays only in memory. A restart restores the present one and repeats the repair.
     if (record_merge (self, share, key, hash, record, now) == MERGE_REFUSED && is_forced
         && s_put (self, share, &place, record, now))
         self->stats.lost += is_loss;
