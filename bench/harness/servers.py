@@ -34,7 +34,7 @@ class Zgrid:
         self._commands = []
         for index, peer in enumerate (peers):
             cluster = ['--peer', peer, '--seeds', ','.join (peers), '--expect', str (members)] if members > 1 else []
-            disk = ['--path', bench.directory (), '--set', 'storage.sync=always'] if synced else []
+            disk = ['--data-dir', bench.directory (), '--set', 'storage.sync=always'] if synced else []
             port = str (processes.free_port ())  # With a fixed port, clients find a member again after a restart
             mode = []
             if sentinel:

@@ -12,7 +12,7 @@ WAYS = (('second', 'everysec', 0.85), ('always', 'always', 0.7))  # storage.sync
 
 
 def zgridd (bench, folder, sync):
-    return bench.zgridd ('--path', folder, '--set', f'storage.sync={sync}')
+    return bench.zgridd ('--data-dir', folder, '--set', f'storage.sync={sync}')
 
 
 def puts (bench, disk):

@@ -48,7 +48,7 @@ class OpenZgrid(OpenDeployment, Site):
 
     def begin(self, name: str) -> None:
         if self.mode == "standalone":
-            self.nodes[name].start("--set", "node.peer=", "--path", self.path(name))
+            self.nodes[name].start("--set", "node.peer=", "--data-dir", self.path(name))
         else:
             super().begin(name)
 

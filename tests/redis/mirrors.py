@@ -37,7 +37,7 @@ class Side:
         self.kill()
 
     def start(self):
-        self.process = subprocess.Popen([os.path.join(servers.BUILD, "zgridd"), "--path", self.data, *self.flags],
+        self.process = subprocess.Popen([os.path.join(servers.BUILD, "zgridd"), "--data-dir", self.data, *self.flags],
                                         stdout=subprocess.PIPE)
         check(self.process.stdout.readline().startswith(b"ready"), "the node does not start")
 

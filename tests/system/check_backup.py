@@ -194,7 +194,7 @@ def on_disks(folder, wanted):
     with tempfile.TemporaryDirectory(prefix="zgrid-storage-") as disks, Cluster(copies=2, profile="lan") as cluster:
         def start(*some):
             for name in some:
-                cluster.start(name, "--set", "cluster.expect=3", "--path", os.path.join(disks, name))
+                cluster.start(name, "--set", "cluster.expect=3", "--data-dir", os.path.join(disks, name))
             for name in some:
                 cluster.nodes[name].ready()
             cluster.wait_safe(3)

@@ -153,7 +153,7 @@ def in_cluster(scratch):
 
 def standalone(scratch, persistent):
     with Disk(sync="second", sets={"storage.actors": 3}) as disk:
-        disk.node.start("--set", "node.peer=", *(("--path", disk.data) if persistent else ()))
+        disk.node.start("--set", "node.peer=", *(("--data-dir", disk.data) if persistent else ()))
         disk.node.ready()
         with Writers(disk) as writers:
             return [back_up(disk, writers, os.path.join(scratch, "standalone-%s-%d" % (persistent, number)))

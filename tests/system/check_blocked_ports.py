@@ -138,7 +138,7 @@ def play(cell):
         with AuthenticatedNet() as network, Cluster(partitions=6, sets=sets, net=network, context=client_context(admin),
                                                     profile=os.environ.get("PROFILE", "wan")) as cluster:
             def start(name):
-                return cluster.start(name, "--set", "cluster.expect=3", "--path", os.path.join(directory, name))
+                return cluster.start(name, "--set", "cluster.expect=3", "--data-dir", os.path.join(directory, name))
 
             cluster.add("n1", "n2", "n3")
             for node in [start(name) for name in cluster.nodes]:

@@ -200,7 +200,7 @@ def scenario():
                                                     context=client_context(admin), profile="lan") as cluster:
             def start(name):
                 shutil.rmtree(os.path.join(directory, name), ignore_errors=True)
-                return cluster.start(name, "--set", "cluster.expect=3", "--path", os.path.join(directory, name))
+                return cluster.start(name, "--set", "cluster.expect=3", "--data-dir", os.path.join(directory, name))
 
             cluster.add("n1", "n2", "n3")
             for node in [start(name) for name in cluster.nodes]:

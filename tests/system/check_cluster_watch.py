@@ -95,7 +95,7 @@ def play_faults(site, watcher):
     site.wait_safe(3)
     watcher.progresses("a restart")
     site.add("n4")
-    site.start("n4", "--path", site.path("n4")).ready()
+    site.start("n4", "--data-dir", site.path("n4")).ready()
     site.wait_safe(4)
     watcher.progresses("a join")
     #  The coordinator is the hardest member to drain, because it is stopped before a successor can remove it

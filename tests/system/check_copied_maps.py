@@ -90,7 +90,7 @@ def restore_tracked(source, target):
 def scenario():
     with Disk(sync="no") as source, Disk(sync="no") as target:
         for disk in source, target:
-            disk.node.start("--path", disk.data).ready()
+            disk.node.start("--data-dir", disk.data).ready()
         with connect(source) as peer:
             for key, jobs in {**QUEUES, b"timed": ["job"]}.items():
                 tool(source, "--map", "jobs", "queue", "push", key.decode(), text="\n".join(jobs))

@@ -125,7 +125,7 @@ def inject_faults(site, writers):
 
     #  With an empty disk and no seed that answers, the member accepts connections but never finishes starting.
     peer, *seeds = ("tcp://%s:%d" % (first.host, port) for port in free_ports(first.host, 3))
-    first.start("--path", site.path("empty"), "--set", "node.peer=" + peer, "--seeds", ",".join(seeds), "--expect", "3")
+    first.start("--data-dir", site.path("empty"), "--set", "node.peer=" + peer, "--seeds", ",".join(seeds), "--expect", "3")
     with zgp.Peer(site.context, "tcp://%s:%d" % (first.host, first.client_port), 30) as starting:
         check(starting.ask("HELLO").status == TRYAGAIN, "the member was expected to be still starting")
     for language in COMMANDS:

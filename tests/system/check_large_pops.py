@@ -62,11 +62,11 @@ def restart(site):
 
 def standalone():
     with Site(1, sets={"node.peer": ""}) as site:
-        site.nodes["n1"].start("--path", site.path("n1")).ready()
+        site.nodes["n1"].start("--data-dir", site.path("n1")).ready()
         pops = pop_all(site)
         trim_logs(site)
         site.nodes["n1"].kill()
-        site.nodes["n1"].start("--path", site.path("n1")).ready()
+        site.nodes["n1"].start("--data-dir", site.path("n1")).ready()
         expect_elements(site, pops, "after a restart")
 
 

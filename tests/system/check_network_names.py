@@ -30,7 +30,7 @@ class Grid:
 
     def start(self, node):
         seeds = ",".join("tcp://%s.test:%d" % (other.name, other.port) for other in self.nodes)
-        node.start("--seeds", seeds, "--expect", "3", "--path", self.site.path(node.name), "--set", "node.keys=" + self.keys,
+        node.start("--seeds", seeds, "--expect", "3", "--data-dir", self.site.path(node.name), "--set", "node.keys=" + self.keys,
                    "--set", "node.advertise=%s.test" % node.name)
 
     def command(self, node, *words):

@@ -102,7 +102,7 @@ def standalone(sync):
         clock = WrongClock(site.path("clock"), *site.nodes.values())
 
         def start():
-            site.nodes["n1"].start("--path", site.path("n1")).ready()
+            site.nodes["n1"].start("--data-dir", site.path("n1")).ready()
 
         start()
         ended, _ = visit(site, ends=True)

@@ -108,7 +108,7 @@ def replays():
         with contextlib.ExitStack() as leases:
             for name in glob.glob(snapshots):
                 fcntl.fcntl(leases.enter_context(open(name, "rb")), fcntl.F_SETLEASE, fcntl.F_WRLCK)
-            disk.node.start("--set", "node.peer=", "--path", disk.data, *http_flags(disk.node))
+            disk.node.start("--set", "node.peer=", "--data-dir", disk.data, *http_flags(disk.node))
             redis = says_everywhere(disk.node, "replaying", "replaying its data directory")
         disk.node.ready()
         serves(redis)

@@ -52,7 +52,7 @@ def refused(disk, pattern, *flags, folder=None, where=()):
         found.pop("lock", None)
         return found
     before = files()
-    command = [*where, os.path.join(BUILD, "zgridd"), "--client", "tcp://127.0.0.1:*", "--path", folder, "--set",
+    command = [*where, os.path.join(BUILD, "zgridd"), "--client", "tcp://127.0.0.1:*", "--data-dir", folder, "--set",
                "cluster.partitions=32", *flags]
     done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, timeout=60, check=False)
     said = done.stderr.strip().split("\n")[-1]

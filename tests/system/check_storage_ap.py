@@ -16,7 +16,7 @@ KEYS = 300
 
 def start(cluster, disks):
     for name in NAMES:
-        cluster.start(name, "--set", "cluster.expect=3", "--path", os.path.join(disks, name))
+        cluster.start(name, "--set", "cluster.expect=3", "--data-dir", os.path.join(disks, name))
     for name in NAMES:
         cluster.nodes[name].ready()
     cluster.wait_safe(3)

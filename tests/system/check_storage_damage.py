@@ -146,7 +146,7 @@ def another_cluster(site):
     site.end(*site.names)
     with Cluster(copies=1) as other:
         other.up(1)
-        site.nodes["n2"].start("--path", site.path("n2"), "--seeds", other.nodes["n1"].peer)
+        site.nodes["n2"].start("--data-dir", site.path("n2"), "--seeds", other.nodes["n1"].peer)
         wait("n2 says so", lambda: "another cluster" in site.said("n2"), 20)
         check(len(other.newest()["members"]) == 1, "it was taken in")
         with zgp.Peer(other.context, other.living[0].endpoint, 10) as peer:

@@ -20,7 +20,7 @@ def begin(disk, number, *flags):
     if number == 1:
         disk.begin(*flags)
     else:
-        disk.node.start("--path", disk.data, *flags).ready()
+        disk.node.start("--data-dir", disk.data, *flags).ready()
 
 
 def adopt(disk, number):

@@ -96,7 +96,7 @@ def deleted(pattern):
         check(code == 0, "the data cannot be saved: " + text)
         if pattern:
             disk.node.kill()
-            disk.node.start("--set", "node.peer=", "--path", disk.data)
+            disk.node.start("--set", "node.peer=", "--data-dir", disk.data)
             check(not disk.node.ready(wanted=False), "it starts without %s as if nothing were missing" % pattern)
 
 

@@ -160,13 +160,13 @@ def upgrade():
         path, application = os.path.join(disk.disk, "storage"), Application(disk)
         for epochs in 220, 40, EPOCHS:
             old_directory.age(path, epochs)
-            disk.node.start("--path", path, "--adopt").ready()
+            disk.node.start("--data-dir", path, "--adopt").ready()
             application.work()
             if epochs == 40:
                 zgrid(disk, "upgrade", "finish")
                 application.work()
             disk.node.kill()
-        disk.node.start("--path", path).ready()
+        disk.node.start("--data-dir", path).ready()
         application.return_jobs()
 
 

@@ -32,7 +32,7 @@ class Site:
 
     def start(self, *names, sync="second"):
         for name in names:
-            self.cluster.start(name, "--set", "cluster.expect=3", "--set", "storage.sync=" + sync, "--path",
+            self.cluster.start(name, "--set", "cluster.expect=3", "--set", "storage.sync=" + sync, "--data-dir",
                                "%s/%s" % (self.folder, name))
         for name in names:
             self.cluster.nodes[name].ready()

@@ -68,17 +68,17 @@ def joins_with_a_copy(site):
     ids = site.ids()
     answer(site, "n1", "DEL", "m", b"0")
     site.add("n3")
-    third = site.start("n3", "--path", site.path("n3"))
+    third = site.start("n3", "--data-dir", site.path("n3"))
     check(third.process.wait(timeout=60) != 0 and "--new-member adds this node to that same cluster" in site.said("n3"),
           "a copy is not refused in words")
-    site.start("n3", "--path", site.path("n3"), "--new-folder").ready()
+    site.start("n3", "--data-dir", site.path("n3"), "--new-folder").ready()
     site.wait_healed(3)
     joined = wait("three members", lambda: len(found := site.ids()) == 3 and found, 60)
     check(ids.items() < joined.items(), "the members were %r, and are %r" % (ids, joined))
     received = wait("statistics", lambda: third.ask(10, "STATS"), 60).value["move_bytes_in"]
     check(received < KEYS * VALUE / 2, "it has received %d bytes" % received)
     site.end("n3")
-    site.start("n3", "--path", site.path("n3"), "--new-folder").ready()  # It is no copy any more
+    site.start("n3", "--data-dir", site.path("n3"), "--new-folder").ready()  # It is no copy any more
     site.wait_healed(3)
     wait("it is the same member", lambda: site.ids() == joined, 60)
     wait("its copy lacks the entry that was removed",

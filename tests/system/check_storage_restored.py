@@ -82,7 +82,7 @@ def boot_late(site):
 
 def scenario():
     with Site(1, 1, profile="lan") as site:
-        restore_twice(site, lambda: site.nodes["n1"].start("--set", "node.peer=", "--path", site.path("n1")).ready())
+        restore_twice(site, lambda: site.nodes["n1"].start("--set", "node.peer=", "--data-dir", site.path("n1")).ready())
     say("a standalone node passed")
     with Site(sets={"cluster.partitions": 6, "cluster.restart_wait": "10m"}, profile="lan") as site:
         restore_twice(site, site.begin_all)

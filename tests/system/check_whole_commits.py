@@ -307,11 +307,11 @@ def check_cluster() -> None:
             site.nodes["n2"].resume()
             goes_on("after a pause")
             site.add("n4")
-            site.start("n4", "--path", site.path("n4")).ready()
+            site.start("n4", "--data-dir", site.path("n4")).ready()
             site.wait_safe(4)
             goes_on("after a join")
             site.end("n1", "n2", "n3", "n4")
-            site.start("n4", "--path", site.path("n4"))
+            site.start("n4", "--data-dir", site.path("n4"))
             site.begin_all()
             goes_on("after a restart of all members")
 

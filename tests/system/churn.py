@@ -53,7 +53,7 @@ def add_and_remove_member(site, name):
     site.add(name)
     node = site.nodes[name]
     node.where = site.nodes["n1"].where
-    site.start(name, "--path", site.path(name)).ready(TIMEOUT)
+    site.start(name, "--data-dir", site.path(name)).ready(TIMEOUT)
     site.wait_settled(len(site.names) + 1, 2 * TIMEOUT)
     site.tool("drain", name)
     expect("the exit status of a drained member", node.leave(), 0)

@@ -332,7 +332,7 @@ def a_standalone_node_loses_its_newest_file():
             disk.node.kill()
         os.remove(sorted(glob.glob(os.path.join(disk.data, "log-*")))[-1])
         for _ in range(2):
-            disk.node.start("--set", "node.peer=", "--path", disk.data)
+            disk.node.start("--set", "node.peer=", "--data-dir", disk.data)
             check(not disk.node.ready(60, wanted=False), "the node serves without its newest writes")
             check(disk.node.process.wait(timeout=60) != 0, "the node does not report a failure")
         for flags in (["--accept-data-loss"], []):

@@ -17,7 +17,7 @@ import time
 from cluster import BUILD, SANITIZED, Cluster, check, say, wait
 
 POWER = os.path.join(BUILD, "tests", "system", ".libs", "power.so")
-STORAGE_VERSION = 8  # Of a data directory at the newest format level
+STORAGE_VERSION = 9  # Of a data directory at the newest format level
 
 
 def need_power():
@@ -117,7 +117,7 @@ class Disk(Cluster):
 
     def begin(self, *flags):
         """Starts it, and waits until it serves."""
-        self.node.start("--set", "node.peer=", "--path", self.data, *flags)
+        self.node.start("--set", "node.peer=", "--data-dir", self.data, *flags)
         return self.node.ready()
 
 
@@ -176,7 +176,7 @@ class Site(Cluster):
 
     def begin(self, name, *flags, path=None):
         """With the same command each time."""
-        return self.start(name, "--set", "cluster.expect=%d" % len(self.names), "--path", path or self.path(name), *flags)
+        return self.start(name, "--set", "cluster.expect=%d" % len(self.names), "--data-dir", path or self.path(name), *flags)
 
     def begin_all(self, pause=0):
         """Starts those that have ended, in any order, up to so many seconds apart; waits until all serve."""

@@ -52,7 +52,7 @@ class AgingSite(SecuredSite):
     def begin(self, name, *flags, path=None):
         if self.configuration.members > 1:
             return super().begin(name, *flags, path=path)
-        return self.first.start("--set", "node.peer=", *(("--path", self.path(name)) if self.configuration.sync else ()))
+        return self.first.start("--set", "node.peer=", *(("--data-dir", self.path(name)) if self.configuration.sync else ()))
 
     def serve_with_old_counters(self):
         """Starts with high epochs, versions just below their wrap, and epochs that keep running out of log numbers."""

@@ -2,7 +2,7 @@
 //  with one long-lived client and several new ones, and prints "done". It exits at the first wrong result.
 //
 //      year_application connect ENDPOINTS KEY_FILE
-//      year_application embed [--name NAME | --client ENDPOINT | --path DIRECTORY | --set NAME=VALUE]...
+//      year_application embed [--name NAME | --client ENDPOINT | --data-dir DIRECTORY | --set NAME=VALUE]...
 //
 //  SPDX-License-Identifier: MPL-2.0
 #include <signal.h>
@@ -36,7 +36,7 @@ s_embed (char **flags)
         char *value = flags[1];
         const char *name = strcmp (flags[0], "--name") == 0     ? "node.name"
                            : strcmp (flags[0], "--client") == 0 ? "node.client"
-                           : strcmp (flags[0], "--path") == 0   ? "storage.path"
+                           : strcmp (flags[0], "--data-dir") == 0   ? "storage.path"
                                                                 : strsep (&value, "=");
         s_require (zgrid_node_set (s_node, name, value) == ZGRID_OK, "configure the node", NULL);
     }

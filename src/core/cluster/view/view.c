@@ -12,7 +12,7 @@ view_new (uint32_t partitions)
     view_t *self = mem_alloc_zero (1, sizeof *self);
     if (!self)
         return NULL;
-    self->level = 1;
+    self->level = VIEW_LEVEL;
     self->voters_max = 1;
     self->copies = 1;
     self->partitions = partitions;

@@ -18,8 +18,8 @@
 typedef uint64_t node_id_t;
 
 //  The format level of a cluster determines the fields that its nodes send each other (doc/dev/formats.md).
-//  Releases 0.1 to 0.6 use levels 1 to 6, which are frozen.
-#define VIEW_LEVEL 7 // The newest that this release supports
+#define VIEW_LEVEL 8 // The newest that this release supports
+#define VIEW_LEVEL_OLDEST (VIEW_LEVEL - 1) // That of the previous release, which is frozen
 
 //  From this level on, a replica is removed only on evidence from a second member (ADR 44).
 #define VIEW_LEVEL_QUARANTINE FEATURE_QUARANTINE
@@ -296,7 +296,7 @@ view_policy (const view_t *self)
 //  id, no restore has begun yet.
 #define VIEW_AWAITS_RESTORE (UINT64_C (1) << 62)
 
-//  Version 0, level 1, no members, no copies. NULL without memory. The caller owns it.
+//  Version 0, the newest level, no members, no copies. NULL without memory. The caller owns it.
 view_t *
     view_new (uint32_t partitions);
 

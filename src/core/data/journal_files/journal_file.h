@@ -6,7 +6,7 @@
 
 #include "base/buf.h"
 
-#define JOURNAL_VERSION 8 // The newest; older ones are read, later ones refused
+#define JOURNAL_VERSION 9 // The newest; older ones are read, later ones refused
 #define JOURNAL_VERSION_MEMBER 3 // Of all other files of a cluster member
 #define JOURNAL_VERSION_ALONE 1 // What a node alone writes: it needs nothing newer
 #define JOURNAL_HEAD 64   // Bytes
