@@ -397,7 +397,6 @@ void
 copies_open_settled (copies_t *self, int count, int reps, const storage_config_t *config)
 {
     copies_open (self, count, reps, config);
-    self->view->level = VIEW_LEVEL;
     copies_publish (self, -1);
     copies_run (self, 100);
 }

@@ -67,7 +67,7 @@ typedef struct copies {
 //  Members 0 … reps - 1 are in sync, 0 is primary; all have a lease.
 void
     copies_open (copies_t *self, int count, int reps, const storage_config_t *config);
-//  The same at the newest format level, and running until the members have settled.
+//  The same, and runs until the members have settled.
 void
     copies_open_settled (copies_t *self, int count, int reps, const storage_config_t *config);
 void

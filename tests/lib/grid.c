@@ -376,7 +376,7 @@ s_turn (grid_t *self, grid_node_t *node, bytes_t body)
     const view_t *view = cluster_view (node->cluster);
     if (view && view->version != version) {
         assert (view->version > version);
-        //  Who is no member any more is told so at level 1
+        //  A removed member may get a reduced view
         if (view_member (view, node->member.id))
             s_check_state (self, view);
     }

@@ -45,7 +45,7 @@ void
 op_run (op_context_t *call)
 {
     storage_t *self = call->storage;
-    if (self->config.scripts.run && storage_level (self) >= COLLECTION_LEVEL)
+    if (self->config.scripts.run)
         self->config.scripts.run (call, self->config.scripts.arg, &self->scripts);
     else
         call_answer (call, ZGRID_MISMATCH, value_nil (), 0);

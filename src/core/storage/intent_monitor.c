@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "intent_monitor.h"
 
-#include "protocol/feature.h"
 #include "data/partition/intent.h"
 #include "storage/commit/replicated_log.h"
 #include "storage/maps/map.h"
@@ -55,8 +54,7 @@ s_idle_time (const sweep_t *sweep, const entry_t *entry)
 static bool
 s_lacks_renewal (const sweep_t *sweep, const open_intent_t *intent)
 {
-    if (sweep->view->level < FEATURE_RENEWED_RESERVATIONS
-        || sweep->now < intent->seen_at + INTENT_PATIENCE_MS)
+    if (sweep->now < intent->seen_at + INTENT_PATIENCE_MS)
         return false;
     const store_t *store = map_store (sweep->storage->intents,
                                       (uint32_t) (sweep->part - sweep->storage->partitions));

@@ -14,7 +14,6 @@
 #include "storage/limits/storage_maps.h"
 #include "storage/operations/history_end.h"
 #include "storage/queues/job_grace.h"
-#include "storage/queues/queue_mark.h"
 #include "storage/queues/queue_tracker.h"
 #include "housekeeping_impl.h"
 
@@ -263,7 +262,6 @@ s_tidy (storage_t *self, uint64_t now)
     limits_retry_refresh (self);
     storage_review_alarms (self);
     table_limits_review (self, now);
-    queue_mark_review_alarm (self);
     queue_report_tick (self, now);
     archive_tick (self, now);
     log_tail_tick (self, now);

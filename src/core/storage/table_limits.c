@@ -1,6 +1,5 @@
 //  table_limits: see housekeeping_impl.h.
 //  SPDX-License-Identifier: MPL-2.0
-#include "protocol/feature.h"
 #include "storage/limits/metadata_memory.h"
 #include "storage/limits/storage_limits.h"
 #include "storage/queues/queue_tracker.h"
@@ -10,7 +9,6 @@
 
 #define S_INTERVAL_MS 1000
 #define S_WAITING "waiting requests in one storage actor; use fewer blocked clients, or add members"
-#define S_NAMES "locks and fenced keys in one partition; run `zgrid upgrade finish`"
 
 static void
 s_check (storage_t *storage, uint64_t used, uint64_t limit, const char *what, uint64_t now)
@@ -32,15 +30,6 @@ table_limits_review (storage_t *storage, uint64_t now)
         s_check (storage, parking_bytes (storage, kind), PARKED_BYTES_MAX, "bytes of " S_WAITING, now);
     }
     metadata_check_limit (storage, limits_bytes_left (storage), now);
-    if (storage_level (storage) >= FEATURE_MANY_FENCES)
-        return;
-    for (uint32_t local = 0; local < storage->local_partitions; local++) {
-        const partition_t *part = &storage->partitions[local];
-        if (part->role != ROLE_PRIMARY)
-            continue;
-        s_check (storage, part->locks.names.count, LOCKS_LEVEL_4_NAMES, S_NAMES, now);
-        s_check (storage, part->locks.bytes, LOCKS_LEVEL_4_BYTES, "bytes of " S_NAMES, now);
-    }
 }
 
 void

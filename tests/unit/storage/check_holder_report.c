@@ -4,7 +4,6 @@
 
 #include "lib/rig.h"
 #include "lib/test.h"
-#include "protocol/feature.h"
 #include "protocol/security/users.h"
 #include "storage/holder_report.h"
 #include "storage/requests/lapse_log.h"
@@ -83,12 +82,12 @@ TEST_LOOP (a_row_has_the_holder_its_age_and_its_last_renewal, 0, 2)
     ck_assert_uint_eq (row[CELL_locks_expires_s].number, 8);
 }
 
-TEST_LOOP (a_holder_from_an_older_format_is_named_by_its_next_renewal, 0, 2)
+TEST_LOOP (an_unknown_holder_is_named_by_its_next_renewal, 0, 2)
 {
     int64_t token = s_take (_i ? OP_KEEP : OP_TRYLOCK, "a");
     partition_t *part = &s_rig.storage[0]->partitions[0];
     buf_t encoded = BUF_INIT;
-    locks_encode (&part->locks, part->sequence, FEATURE_HOLDERS - 1, s_rig.moment.now, &encoded);
+    locks_encode (&part->locks, part->sequence, LOCKS_FOR_BACKUP, s_rig.moment.now, &encoded);
     ck_assert_int_eq (locks_decode (&part->locks, buf_bytes (&encoded), s_rig.moment.now), LOCKS_DECODED);
     buf_clear (&encoded);
     ck_assert_uint_eq (s_only_row (_i ? TABLE_kept : TABLE_locks)[CELL_locks_user].bytes.size, 0);
@@ -110,7 +109,7 @@ TEST (holders_and_waiters_survive_a_snapshot_that_is_cut_anywhere)
     ck_assert (locks_apply (locks, &wait, UINT64_MAX - 1, s_rig.moment.now));
     buf_t encoded = BUF_INIT;
     locks_decoder_t decoder = { .left = 0 };
-    locks_encode (locks, 1, FEATURE_HOLDERS, s_rig.moment.now, &encoded);
+    locks_encode (locks, 1, LOCKS_FOR_REPLICA, s_rig.moment.now, &encoded);
     for (size_t at = 0; at < encoded.size; at++)
         ck_assert_int_eq (
             locks_decode_piece (&copy, &decoder, bytes_of (encoded.data + at, 1), at + 1 == encoded.size, 1),

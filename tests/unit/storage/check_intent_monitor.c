@@ -1,6 +1,5 @@
 //  check_intent_monitor: when a primary and its backup report the intent of a third member.
 //  SPDX-License-Identifier: MPL-2.0
-#include "protocol/feature.h"
 #include "data/partition/intent.h"
 #include "lib/copies.h"
 #include "lib/test.h"
@@ -95,12 +94,10 @@ TEST (a_restart_of_the_owner_orphans_its_intents)
     ck_assert_uint_eq (s_reports (100, true), 1);
 }
 
-TEST_LOOP (an_owner_that_is_up_gets_time, 0, 2)
+TEST (an_owner_that_is_up_gets_time)
 {
-    s_copies.view->level = FEATURE_RENEWED_RESERVATIONS - 1;
-    copies_publish (&s_copies, -1);
-    s_store (INTENT_PREPARED, _i);
-    ck_assert_uint_eq (s_reports (_i ? 20000 : INTENT_PATIENCE_MS, false), 0);
+    s_store (INTENT_PREPARED, false);
+    ck_assert_uint_eq (s_reports (INTENT_PATIENCE_MS, false), 0);
     ck_assert_uint_eq (s_reports (200, false), 1);
 }
 

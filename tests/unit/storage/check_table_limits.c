@@ -1,6 +1,5 @@
 //  table_limits: a finding appears before a bounded table is full.
 //  SPDX-License-Identifier: MPL-2.0
-#include <stdio.h>
 
 #include "lib/copies.h"
 #include "lib/rig.h"
@@ -8,7 +7,6 @@
 #include "data/locks/lock.h"
 #include "storage/maps/storage_state.h"
 #include "monitoring/statistics/stats.h"
-#include "protocol/feature.h"
 
 static copies_t s_copies;
 
@@ -17,7 +15,6 @@ s_setup (void)
 {
     storage_config_t config = rig_config (1, 1);
     copies_open (&s_copies, 1, 1, &config);
-    s_copies.view->level = FEATURE_MANY_FENCES - 1;
     copies_publish (&s_copies, -1);
 }
 
@@ -36,33 +33,7 @@ s_reported_limit (void)
     return s_copies.storage[0]->alarms.list[FINDING_NEAR_LIMIT - ALARM_FIRST].limit;
 }
 
-static unsigned
-s_fence (unsigned number)
-{
-    char key[16];
-    snprintf (key, sizeof key, "%u", number);
-    s_copies.reply_count = 0;
-    copies_ask (&s_copies, 0, &(copies_ask_t) { .op = OP_GET, .id = 1, .key = key, .fence = 5 });
-    copies_pump (&s_copies);
-    return copies_reply (&s_copies, 1)->status;
-}
-
 TEST_CASE ("table limits", .setup = s_setup, .teardown = s_teardown, .timeout = 120);
-
-TEST (the_lock_table_is_bounded_only_until_the_upgrade_is_finished)
-{
-    unsigned count = 0;
-    ck_assert_uint_eq (s_reported_limit (), 0);
-    while (count < 60000)
-        s_fence (count++);
-    ck_assert_uint_eq (s_reported_limit (), LOCKS_LEVEL_4_NAMES);
-    while (count <= LOCKS_LEVEL_4_NAMES && s_fence (count) != ZGRID_BUSY)
-        count++;
-    ck_assert_uint_eq (count, LOCKS_LEVEL_4_NAMES);
-    s_copies.view->level = FEATURE_MANY_FENCES;
-    copies_publish (&s_copies, -1);
-    ck_assert_uint_eq (s_fence (count), ZGRID_NOTFOUND);
-}
 
 TEST (a_long_queue_for_one_lock_is_reported)
 {

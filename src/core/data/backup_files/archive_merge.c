@@ -270,7 +270,7 @@ archive_merge_locks (archive_merge_t *self, bytes_t encoded, uint64_t number, ui
         if (log_entry_lock_change (&reader.change, &change))
             good = locks_apply (&locks, &change, reader.number, reader.time < now ? reader.time : now);
     if (good)
-        locks_encode (&locks, number, LOCK_CLOCK_LEVEL, now, out);
+        locks_encode (&locks, number, LOCKS_FOR_BACKUP, now, out);
     locks_clear (&locks);
     self->failed = self->failed || !good;
 }

@@ -17,18 +17,18 @@
 #include "base/buf.h"
 
 //  Flags of a batch
-#define CHUNK_LAST 1u // Contains the sessions' floor u32, and from format level 6 the log's jumps (jumps.h)
+#define CHUNK_LAST 1u // Contains the sessions' floor u32 and the log's jumps (jumps.h)
 #define CHUNK_SESSIONS 2u
 #define CHUNK_MORE 4u      // Continued in the next one
 #define CHUNK_LOCKS 8u     // Contains locks (lock_code.c), not entries
 #define CHUNK_SUMS 16u     // Contains sums of ranges (range_sums.h)
-//  Contains histories of watched maps (data/watches/history_chunk.h); from format level 3
+//  Contains histories of watched maps (data/watches/history_chunk.h)
 #define CHUNK_HISTORY 128u
 //  Only in a learner's log on disk
 #define CHUNK_AHEAD 32u   // It learns on top of what it has: its commit u64, the snapshot's base u64
 #define CHUNK_REMOVAL 64u // Contains a removal of ranges (range_sums.h)
-//  From format level 7: contains results that the sessions have left out (dedup.h). It is a pair of flags,
-//  because all eight bits are taken.
+//  Contains results that the sessions have left out (dedup.h). It is a pair of flags, because all eight bits
+//  are taken.
 #define CHUNK_RESULTS (CHUNK_SESSIONS | CHUNK_REMOVAL)
 
 static inline bool
@@ -39,7 +39,7 @@ snapshot_chunk_has_results (uint64_t flags)
 
 #define SNAPSHOT_CHUNK_MAP 0x80000000u
 #define SNAPSHOT_CHUNK_LEFT 0x80000000u
-#define SNAPSHOT_CHUNK_COLLECTION 0x40000000u // From format level 3
+#define SNAPSHOT_CHUNK_COLLECTION 0x40000000u
 #define SNAPSHOT_CHUNK_ENTRY_HEAD 20
 #define SNAPSHOT_CHUNK_MAP_HEAD 12
 

@@ -64,8 +64,6 @@ group_select (consumer_group_t *self, bytes_t name, const char *error)
 bool
 group_create (consumer_group_t *self)
 {
-    if (!self->op->pages->source.allows_groups)
-        return op_reject (self->op, COLLECTION_GROUPS_TOO_EARLY);
     self->state.group = group_items_new_number (&self->items);
     self->is_changed = true;
     return self->state.group != 0;
@@ -213,7 +211,7 @@ static void
 s_preserve_active_time (consumer_group_t *self, uint64_t consumer, int64_t time)
 {
     group_item_t item;
-    if (!self->op->pages->source.records_attempts || s_find_active_time (self, consumer, &item))
+    if (s_find_active_time (self, consumer, &item))
         return;
     item.name = bytes_of (&time, sizeof time);
     group_items_put (&self->items, &item);
@@ -223,7 +221,7 @@ bool
 group_attempt_is_due (consumer_group_t *self, bytes_t name)
 {
     group_item_t item;
-    return self->op->pages->source.records_attempts && !self->op->is_read_only
+    return !self->op->is_read_only
            && (!s_find_consumer (self, name, &item) || group_idle (self, &item) >= S_ATTEMPT_MS);
 }
 

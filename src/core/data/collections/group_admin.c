@@ -164,7 +164,7 @@ s_restore_consumer (consumer_group_t *group)
     return s_select_with_time (group, &time) && group_touch_consumer (group, group->op->args[2], time, true);
 }
 
-//  seen group consumer... Watchers get the form above, which a mirror's older target understands too.
+//  seen group consumer... Watchers get one change in the form above for each consumer.
 static bool
 s_record_attempts (consumer_group_t *group)
 {
@@ -209,8 +209,6 @@ stream_restore (collection_op_t *op)
 {
     consumer_group_t group;
     bytes_t kind = op->args[0];
-    if (!op->pages->source.allows_groups)
-        op_reject (op, COLLECTION_GROUPS_TOO_EARLY);
     if (!group_open_stream (&group, op))
         return;
     bool is_restored = bytes_is (kind, "counters") && op->count == 3   ? s_restore_counters (op)

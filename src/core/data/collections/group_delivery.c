@@ -160,9 +160,7 @@ stream_is_ready (collection_op_t *op)
 {
     s_batch_t batch;
     stream_id_t after;
-    if (!op->pages->source.allows_groups)
-        op_reject (op, COLLECTION_GROUPS_TOO_EARLY);
-    else if (op->count > 3)
+    if (op->count > 3)
         op_reject (op, COLLECTION_SYNTAX);
     else if (s_open_for_reading (&batch, op, op->args[1], &after)) {
         bool has_result = !bytes_is (op->args[1], ">") || stream_rank_after (op, after) < op_length (op);

@@ -167,7 +167,7 @@ s_set_flags (pages_t *pages, unsigned flags)
     return pages_set (pages, HEAD_FLAGS, &(uint8_t) { (uint8_t) flags }, 1);
 }
 
-//  A stream that has lost its last group returns to the format of release 0.3.
+//  A stream that has lost its last group also loses the flag HEAD_GROUPS.
 static bool
 s_end_change (group_items_t *self)
 {

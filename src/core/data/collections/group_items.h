@@ -10,9 +10,8 @@
 //      PENDING    group, id             consumer, time, deliveries
 //      OWNED      group, consumer, id
 //
-//  From level 7, a consumer that was seen after its last delivery has a second NAME item. Its number has
-//  bit 63 set, and its name is the time of that delivery (u64). Older releases never read it, so backups keep
-//  their version.
+//  A consumer that was seen after its last delivery has a second NAME item. Its number has bit 63 set, and
+//  its name is the time of that delivery (u64).
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef GROUP_ITEMS_H_INCLUDED
 #define GROUP_ITEMS_H_INCLUDED

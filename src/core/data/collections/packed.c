@@ -131,11 +131,6 @@ collection_unpack (collection_op_t *op)
         op_reject (op, invalid);
         return;
     }
-    if ((head_needs_level_4 (packed) || head_list_flags (packed) & PACKED_COMPACT)
-        && !op->pages->source.allows_stale_index) {
-        op_reject (op, "the packed collection needs format level 4; run `zgrid upgrade finish`");
-        return;
-    }
     if (!(op->count == 1 ? s_start_over (op, packed) : s_open_for_appending (op, packed)))
         return;
     for (bytes_t items = bytes_after (packed, head_fixed_size (packed)); items.size && op_is_sound (op);) {

@@ -6,10 +6,9 @@
 #include "data/tree/garbage.h"
 
 #define S_LOW_RANGE (ZSET_INDEX - COLLECTION_HASH_LIMIT)
-#define S_REMOVALS_MAX 1024    // Members of a range that are removed one by one
-#define S_REINDEXED_MAX 8192   // Remaining members that get a new index at once
-#define S_OLD_RANGE_MAX 100000 // Release 0.3 refuses to remove more
-#define S_MOVES_PER_WRITE 2    // More than the one member that a write can add to the work
+#define S_REMOVALS_MAX 1024  // Members of a range that are removed one by one
+#define S_REINDEXED_MAX 8192 // Remaining members that get a new index at once
+#define S_MOVES_PER_WRITE 2  // More than the one member that a write can add to the work
 
 typedef enum { S_CURRENT, S_OLD } s_generation_t;
 
@@ -253,12 +252,10 @@ score_index_remove_range (pages_t *pages, uint32_t first, uint32_t count)
         return true;
     if (left == 0)
         return garbage_add_all (pages, COLLECTION_ZSET);
-    if (count > S_REMOVALS_MAX && left > S_REINDEXED_MAX && pages->source.allows_stale_index)
+    if (count > S_REMOVALS_MAX && left > S_REINDEXED_MAX)
         return tree_remove_range (pages, first, count) && tree_add_index_state (pages)
                && s_set_state (pages, HEAD_STALE, s_state (pages, HEAD_STALE) + count);
-    //  A gateway and a primary of different releases must need the same nodes, or a script would fetch them
-    //  one at a time.
-    if (left / 2 < count && (pages->source.allows_stale_index || count > S_OLD_RANGE_MAX))
+    if (left / 2 < count)
         return tree_remove_range (pages, first, count) && s_reindex (pages, left);
     while (count--)
         if (!tree_read_rank (&cursor, pages, first, &item) || !s_remove_member (&cursor, &item))

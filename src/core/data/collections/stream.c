@@ -234,14 +234,13 @@ s_check_trim (collection_op_t *op, const s_trim_t *trim, bool is_required)
            || op_reject (op, "syntax error, LIMIT cannot be used without the special ~ option");
 }
 
-//  Rounds a number of leading entries down to whole steps. Below format level 4 they are not bounded in
-//  bytes, because a script may be replayed by a primary of release 0.3.
+//  Rounds a number of leading entries down to whole steps.
 static uint32_t
 s_whole_steps (pages_t *pages, uint32_t count)
 {
     uint32_t whole = count - count % S_TRIM_STEP;
     tree_walk_t walk;
-    tree_walk_begin (&walk, pages, whole, pages->source.allows_groups ? count - whole : 0, false);
+    tree_walk_begin (&walk, pages, whole, count - whole, false);
     while (tree_walk_skip_bytes (&walk, S_TRIM_STEP_BYTES))
         whole = walk.rank;
     return whole;

@@ -7,7 +7,7 @@
 #define S_FULL_COUNT 10
 #define S_SUMMARY 0 // In place of the count of XINFO STREAM FULL
 
-//  Release 0.3 has sent the names of a stream's fields as bin. The keys of nested maps are str.
+//  Clients expect the names of a stream's fields as bin, but the keys of nested maps as str.
 static collection_op_t *
 s_field (collection_op_t *op, const char *name)
 {
@@ -203,19 +203,18 @@ s_describe_consumers (consumer_group_t *group, int64_t most)
     ranks_t ranks = group_range (group, ITEM_CONSUMER, 0);
     wire_add_array (out, ranks.count);
     for (group_item_t consumer; s_next (group, ITEM_CONSUMER, &ranks, &consumer);) {
-        bool has_activity = group->op->pages->source.records_attempts;
-        wire_add_map (out, (most == S_SUMMARY ? 3u : 4u) + has_activity);
+        wire_add_map (out, most == S_SUMMARY ? 4 : 5);
         wire_add_text (out, "name");
         wire_add_bytes (out, consumer.name);
-        if (most != S_SUMMARY)
+        if (most != S_SUMMARY) {
             wire_add_named_uint (out, "seen-time", consumer.time);
-        if (most != S_SUMMARY && has_activity)
             s_describe_activity (group, &consumer, false);
+        }
         s_describe_pending (group, consumer.consumer, most);
-        if (most == S_SUMMARY)
+        if (most == S_SUMMARY) {
             wire_add_named_uint (out, "idle", (uint64_t) group_idle (group, &consumer));
-        if (most == S_SUMMARY && has_activity)
             s_describe_activity (group, &consumer, true);
+        }
     }
 }
 

@@ -416,16 +416,14 @@ s_larger (uint64_t first, uint64_t second)
 }
 
 uint64_t
-locks_token (const locks_t *self, uint64_t base, unsigned level, uint64_t wall)
+locks_token (const locks_t *self, uint64_t base, uint64_t wall)
 {
     if (LEFT_OUT (lock_token))
         return self->held + 1;
     if (base > INT64_MAX)
         return 0;
     uint64_t count = self->last & LOCK_COUNT_MAX;
-    if (level < LOCK_CLOCK_LEVEL)
-        return count < LOCK_COUNT_MAX ? base | (count + 1) : 0;
-    //  If only a count is known, its token may have been granted in this epoch, before the level was raised
+    //  If only a count is known, its token may have been granted in this epoch
     uint64_t last = s_larger (self->last, self->last == count ? base + count : base);
     uint64_t clock = wall < S_WALL_MAX ? LOCK_CLOCK_BASE + wall * 1000 : 0;
     return last < INT64_MAX ? s_larger (last + 1, clock) : 0;

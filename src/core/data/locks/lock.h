@@ -33,9 +33,10 @@
 #define LOCK_REATTACH 2000
 #define LOCK_FLOOR 3600000 // Minimum time that a floor is kept after its entry was removed
 #define LOCK_FLOOR_STEP 60000 // Until the first check of a floor, and between two records of the clock
-//  Tokens are positive as signed numbers. Up to format level 2 a token is epoch << 40 | count. From level 3
-//  on it is also at least LOCK_CLOCK_BASE plus the wall clock in microseconds, so that it exceeds the tokens
-//  of earlier clusters (ADR 48). Until the year 2112 that stays below 2^53, and so fits a JavaScript number.
+//  Tokens are positive as signed numbers. A token lies beyond the start of its epoch's range, and is at least
+//  LOCK_CLOCK_BASE plus the wall clock in microseconds, so that it exceeds the tokens of earlier clusters
+//  (ADR 48). Until the year 2112 that stays below 2^53, and so fits a JavaScript number. A stored token can
+//  also be epoch << LOCK_COUNT_BITS | count, without the clock.
 #define LOCK_CLOCK_LEVEL FEATURE_CLOCK_TOKENS
 #define LOCK_CLOCK_BASE (UINT64_C (1) << 52)
 #define LOCK_COUNT_BITS 40
@@ -178,10 +179,10 @@ locks_apply (locks_t *self, const lock_change_t *change, uint64_t seq, uint64_t 
 bool
 locks_set_holder (locks_t *self, stored_holder_t **stored_p, const holder_t *holder);
 
-//  The next token at that format level; 0 if tokens are exhausted. `base` is the start of the epoch's range
+//  The next token; 0 if tokens are exhausted. `base` is the start of the epoch's range
 //  (cluster/view/numbering.h), and `wall` is the cluster's time in milliseconds since 1970.
 uint64_t
-locks_token (const locks_t *self, uint64_t base, unsigned level, uint64_t wall);
+locks_token (const locks_t *self, uint64_t base, uint64_t wall);
 
 //  ------------------------------------------------------------------------------------------------
 //  For the primary
@@ -232,11 +233,13 @@ locks_visit_contended (const locks_t *self, lock_visit_fn *visit, void *arg);
 //  ------------------------------------------------------------------------------------------------
 //  Transfer to other copies (lock_code.c)
 
-//  Appends all locks as of log entry `seq`; times are encoded as the remainder at `now`. Below
-//  LOCK_CLOCK_LEVEL, and below LOCK_CLOCK_BASE, only the count of the last token is written, as older
-//  releases expect.
+//  A backup omits the holders, the fences' expiry times, and the table's clock and allowance.
+typedef enum { LOCKS_FOR_REPLICA, LOCKS_FOR_BACKUP } locks_format_t;
+
+//  Appends all locks as of log entry `seq`; times are encoded as the remainder at `now`. If the last token is
+//  below LOCK_CLOCK_BASE, only its count is written.
 void
-locks_encode (const locks_t *self, uint64_t seq, unsigned level, uint64_t now, buf_t *out);
+locks_encode (const locks_t *self, uint64_t seq, locks_format_t format, uint64_t now, buf_t *out);
 //  Replaces all locks; if it fails, none are left.
 typedef enum { LOCKS_DECODED, LOCKS_NO_MEMORY, LOCKS_MALFORMED } locks_decode_result_t;
 locks_decode_result_t

@@ -32,12 +32,12 @@ typedef struct {
     uint64_t number; // For a keep record, the owner's `instance`
     uint64_t lease;
     bool over;
-    //  For LOCK_FENCE from level 5 on: `number` is the table's clock, `lease` is its allowance, and `over`
-    //  starts the floor's last hour. Without a token, the change only records the clock and the allowance.
+    //  For a LOCK_FENCE: `number` is the table's clock, `lease` is its allowance, and `over` starts the
+    //  floor's last hour. Without a token, the change only records the clock and the allowance.
     bool timed;
     bool has_request;
     lock_request_t request; // For WAITS, GRANTED and LEFT
-    holder_t holder;        // For WAITS, GRANTED and LEASED, from FEATURE_HOLDERS on
+    holder_t holder;        // For WAITS, GRANTED and LEASED
 } lock_change_t;
 
 //  The value of a change in the log: flags u64 (1: over, 2: timed, 4: holder), token u64, number u64, lease

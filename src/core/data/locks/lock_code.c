@@ -5,16 +5,15 @@
 //               fence seq u64, [fence ends u64], {holders size u32}, map, key, waiter…, {holder…}
 //      waiter = number u64, lease u64, left u64, has request u8, session 16 bytes, id u64
 //
-//  The fields in brackets need FEATURE_MANY_FENCES. The top bit of `count` or `waiters` announces them.
-//  Those in braces need FEATURE_HOLDERS, and the next bit of `waiters` announces them. There is one holder
-//  (holder.h) for the lock, and then one for each waiter.
+//  The top bit of `count` or `waiters` announces the fields in brackets, and the next bit of `waiters` those
+//  in braces. Backups have neither. There is one holder (holder.h) for the lock, and then one for each
+//  waiter.
 //  For a keep record, `left` is its whole TTL, because every new primary grants that, and `fence seq` is
 //  its owner's instance.
 //  SPDX-License-Identifier: MPL-2.0
 #include "lock_impl.h"
 
 #include "base/fault_rules.h"
-#include "protocol/feature.h"
 
 #define S_HEAD_SIZE 28
 #define S_LOCK_SIZE 49 // Without its name and waiters
@@ -26,7 +25,7 @@
 typedef struct {
     buf_t *out;
     uint64_t now;
-    unsigned level;
+    locks_format_t format;
 } s_encode_t;
 
 static void
@@ -78,11 +77,11 @@ lock_encoded_size (const lock_t *lock)
 }
 
 void
-lock_encode (const lock_t *lock, unsigned level, uint64_t now, buf_t *out)
+lock_encode (const lock_t *lock, locks_format_t format, uint64_t now, buf_t *out)
 {
-    const s_encode_t *encode = &(s_encode_t) { out, now, level };
-    bool timed = level >= FEATURE_MANY_FENCES && lock->fence_ends;
-    uint32_t holders_size = level >= FEATURE_HOLDERS ? s_holders_size (lock) : 0;
+    const s_encode_t *encode = &(s_encode_t) { out, now, format };
+    bool timed = format != LOCKS_FOR_BACKUP && lock->fence_ends;
+    uint32_t holders_size = format != LOCKS_FOR_BACKUP ? s_holders_size (lock) : 0;
     uint32_t waiters = lock->waiters | (timed ? S_TIMED : 0) | (holders_size ? S_HOLDERS : 0);
     buf_add (out, &lock->map_size, sizeof lock->map_size);
     buf_add (out, &lock->key_size, sizeof lock->key_size);
@@ -112,13 +111,13 @@ lock_encode (const lock_t *lock, unsigned level, uint64_t now, buf_t *out)
 }
 
 void
-locks_encode_head (const locks_t *self, uint64_t seq, unsigned level, uint32_t names, buf_t *out)
+locks_encode_head (const locks_t *self, uint64_t seq, locks_format_t format, uint32_t names, buf_t *out)
 {
     s_put64 (out, seq);
-    bool whole = level >= LOCK_CLOCK_LEVEL && self->last >= LOCK_CLOCK_BASE;
+    bool whole = self->last >= LOCK_CLOCK_BASE;
     s_put64 (out, whole ? self->last : self->last & LOCK_COUNT_MAX);
     s_put64 (out, self->released);
-    bool timed = level >= FEATURE_MANY_FENCES && self->clock.seq;
+    bool timed = format != LOCKS_FOR_BACKUP && self->clock.seq;
     uint32_t count = names | (timed ? S_TIMED : 0);
     buf_add (out, &count, sizeof count);
     if (timed) {
@@ -131,14 +130,14 @@ static void
 s_encode_lock (void *arg, lock_t *lock)
 {
     const s_encode_t *encode = arg;
-    lock_encode (lock, encode->level, encode->now, encode->out);
+    lock_encode (lock, encode->format, encode->now, encode->out);
 }
 
 void
-locks_encode (const locks_t *self, uint64_t seq, unsigned level, uint64_t now, buf_t *out)
+locks_encode (const locks_t *self, uint64_t seq, locks_format_t format, uint64_t now, buf_t *out)
 {
-    s_encode_t encode = { out, now, level };
-    locks_encode_head (self, seq, level, self->names.count, out);
+    s_encode_t encode = { out, now, format };
+    locks_encode_head (self, seq, format, self->names.count, out);
     locks_visit (self, s_encode_lock, &encode);
 }
 

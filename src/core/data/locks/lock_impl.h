@@ -26,10 +26,10 @@ lock_store_keep_record (locks_t *self, const lock_change_t *change, uint64_t seq
 
 //  lock_code.c: the parts of locks_encode.
 void
-locks_encode_head (const locks_t *self, uint64_t seq, unsigned level, uint32_t names, buf_t *out);
+locks_encode_head (const locks_t *self, uint64_t seq, locks_format_t format, uint32_t names, buf_t *out);
 void
-lock_encode (const lock_t *lock, unsigned level, uint64_t now, buf_t *out);
-//  An upper bound for all format levels.
+lock_encode (const lock_t *lock, locks_format_t format, uint64_t now, buf_t *out);
+//  An upper bound for both formats.
 size_t
 lock_encoded_size (const lock_t *lock);
 

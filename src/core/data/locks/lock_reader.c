@@ -23,7 +23,7 @@ static bool
 s_needs (const lock_reader_t *self, const lock_t *lock)
 {
     return lock->generation < self->generation && linear_table_position (lock->hash) >= self->position
-           && !(self->skips_kept && lock->ttl);
+           && !(self->format == LOCKS_FOR_BACKUP && lock->ttl);
 }
 
 static void
@@ -32,7 +32,7 @@ s_add (void *arg, linear_link_t *link)
     lock_reader_t *self = arg;
     if (!s_needs (self, (const lock_t *) link))
         return;
-    lock_encode ((const lock_t *) link, self->level, self->now, &self->encoded);
+    lock_encode ((const lock_t *) link, self->format, self->now, &self->encoded);
     self->left--;
 }
 
@@ -50,36 +50,24 @@ s_preserve (const locks_t *locks, lock_t *lock)
     return true;
 }
 
-static bool
-s_open (lock_reader_t *self, locks_t *locks, uint64_t seq, unsigned level, bool skips_kept, uint64_t now)
+bool
+lock_reader_open (lock_reader_t *self, locks_t *locks, uint64_t seq, locks_format_t format, uint64_t now)
 {
+    bool skips_kept = format == LOCKS_FOR_BACKUP;
     *self = (lock_reader_t) { .locks = locks,
                               .next = locks->readers,
                               .spare = mem_alloc (sizeof (locks_t)),
                               .generation = ++locks->generation,
                               .now = now,
-                              .level = level,
-                              .skips_kept = skips_kept,
+                              .format = format,
                               .left = locks->names.count - (skips_kept ? locks->lapses.count : 0),
                               .preserve = s_preserve,
                               .take_over = s_take_over };
     locks->readers = self;
-    locks_encode_head (locks, seq, level, self->left, &self->encoded);
+    locks_encode_head (locks, seq, format, self->left, &self->encoded);
     if (!self->spare || self->encoded.failed)
         lock_reader_close (self);
     return lock_reader_is_open (self);
-}
-
-bool
-lock_reader_open (lock_reader_t *self, locks_t *locks, uint64_t seq, unsigned level, uint64_t now)
-{
-    return s_open (self, locks, seq, level, false, now);
-}
-
-bool
-lock_reader_open_for_backup (lock_reader_t *self, locks_t *locks, uint64_t seq, uint64_t now)
-{
-    return s_open (self, locks, seq, LOCK_CLOCK_LEVEL, true, now);
 }
 
 void

@@ -14,8 +14,7 @@ typedef struct lock_reader {
     uint64_t generation;      // Locks of this or a later generation have changed since the beginning
     uint64_t position;        // All locks before it are encoded
     uint64_t now;
-    unsigned level;
-    bool skips_kept;
+    locks_format_t format;
     uint32_t left; // Locks that remain to be encoded
     buf_t encoded;
     size_t returned; // How much of `encoded` the caller has
@@ -25,12 +24,10 @@ typedef struct lock_reader {
     void (*take_over) (const locks_t *locks);
 } lock_reader_t;
 
-//  The arguments are those of locks_encode. Returns false if memory runs out.
+//  The arguments are those of locks_encode, but LOCKS_FOR_BACKUP also skips the keep records. Returns false
+//  if memory runs out.
 bool
-lock_reader_open (lock_reader_t *self, locks_t *locks, uint64_t seq, unsigned level, uint64_t now);
-//  The same in the format of a backup, which has no keep records.
-bool
-lock_reader_open_for_backup (lock_reader_t *self, locks_t *locks, uint64_t seq, uint64_t now);
+lock_reader_open (lock_reader_t *self, locks_t *locks, uint64_t seq, locks_format_t format, uint64_t now);
 void
 lock_reader_close (lock_reader_t *self);
 

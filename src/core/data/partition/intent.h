@@ -23,8 +23,8 @@
 #define INTENT_PATIENCE_MS 6000 // A transaction that makes no progress for this long counts as abandoned
 #define INTENT_GONE_MS 3600000 // For how long INTENT_ABORTED stays: longer than any request is under way
 
-//  Limits for the records of an EXEC, and for its conditions. The larger one applies from format level 3 on,
-//  to intents and to an EXEC that is addressed to their map.
+//  Limits for the records of an EXEC, and for its conditions. The larger one applies to intents, and to an
+//  EXEC that is addressed to their map.
 #define EXEC_RECORDS_SMALL 1024
 #define EXEC_RECORDS_LARGE 200000
 #define EXEC_LARGE_LEVEL FEATURE_LARGE_EXEC
@@ -47,7 +47,7 @@ typedef struct {
 typedef struct {
     intent_state_t state;
     bool patient; // Who prepares it waits for keys that others use, because it prepares its parts in order
-    bool is_native; // It belongs to a TRANSACT, so none of its records may fail. From FEATURE_SHARED_COMMITS
+    bool is_native; // It belongs to a TRANSACT, so none of its records may fail
     intent_list_t parts, conditions, records;
 } intent_t;
 
@@ -100,7 +100,7 @@ intent_find_strictest_map (const view_t *view, bytes_t conditions, bytes_t recor
 uint32_t *
     intent_tags (uint32_t partitions);
 
-//  What the key of an intent says about its transaction. Older releases read only the owner.
+//  What the key of an intent says about its transaction.
 typedef struct {
     uint64_t owner;  // The member whose gateway executes it; never 0
     uint64_t start;  // A random number, chosen when that gateway started; 32 bits

@@ -9,13 +9,13 @@
 //
 //  Numbers are little endian, as on x86 and ARM. left: TTL in milliseconds from now, 0: none. reason: of a
 //  removal (removal_t); the collection_type_t if a PUT or PATCH stores a head; else 0. cause: for events
-//  and tombstones; 0: unknown, as from release 0.1. From format level 3, LOG_ENTRY_WATCHED is added to the
-//  kind of a change that belongs in its map's history.
+//  and tombstones; 0: unknown. LOG_ENTRY_WATCHED is added to the kind of a change that belongs in its map's
+//  history.
 //
 //  The value of a PATCH is the version that it applies to (u64), followed by splices (data/tree/pages.h). If
 //  an earlier change in the same log entry made that version, it is 0 and a checksum of the old value (u64)
 //  follows. LOG_ENTRY_WHOLE_RESULT is added to `session at` if the result must be kept whatever its size.
-//  From format level 7, such a result may be a template (result_template.h).
+//  Such a result may be a template (result_template.h).
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef LOG_ENTRY_H_INCLUDED
 #define LOG_ENTRY_H_INCLUDED

@@ -1,4 +1,4 @@
-//  result_template: a result in the log that refers to stored values instead of repeating them (level 7).
+//  result_template: a result in the log that refers to stored values instead of repeating them.
 //
 //      template = 0xc1, piece…
 //      piece    = 0, size u32, bytes

@@ -107,9 +107,6 @@ typedef struct {
     size_t memory_max;         // For all changed pages together
     bytes_t lasting;           // Memory that outlives the changes, so a blob within it needs no copy
     int64_t *budget;           // Work that is left, in items read; below 0, commands fail. May be NULL
-    bool allows_stale_index;   // All members can read HEAD_INDEX_STATE
-    bool allows_groups;        // The cluster has FEATURE_CONSUMER_GROUPS
-    bool records_attempts;     // The cluster has FEATURE_CONSUMER_TIMES
     bool is_rehearsal;         // The changes will be discarded, so housekeeping would only waste work
     //  Notes that a command needs a whole subtree, with a level as in garbage.h. May be NULL.
     void (*note_subtree) (void *arg, uint64_t number, unsigned level);

@@ -2,6 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "history_chunk.h"
 
+#include "base/fault_rules.h"
+
 typedef struct __attribute__ ((packed)) {
     uint64_t seq;
     uint32_t index, count;
@@ -18,14 +20,14 @@ typedef struct __attribute__ ((packed)) {
 
 //  Appends the last of the first `count` records.
 static void
-s_write_record (const map_history_t *history, uint32_t count, bool names_transactions, uint64_t now,
-                buf_t *out)
+s_write_record (const map_history_t *history, uint32_t count, uint64_t now, buf_t *out)
 {
     const history_record_t *record = history_record (history, count - 1);
     history_position_t previous = history_position (history, count - 1);
     s_record_t head = { .seq = previous.seq,
                         .index = previous.index,
-                        .kind = names_transactions ? record->kind : record->kind & ~HISTORY_IN_TRANSACTION,
+                        .kind = LEFT_OUT (follow_named_moves) ? record->kind & ~HISTORY_IN_TRANSACTION
+                                                              : record->kind,
                         .key_size = record->key_size,
                         .value_size = record->value_size,
                         .left = !record->deadline        ? 0
@@ -41,7 +43,7 @@ s_write_record (const map_history_t *history, uint32_t count, bool names_transac
 //  Appends the first `count` records, backward, until `out` has `full` bytes. Returns how many are left.
 static uint32_t
 s_write_section (const map_history_t *history, history_position_t position, uint32_t count, size_t full,
-                 bool names_transactions, uint64_t now, buf_t *out)
+                 uint64_t now, buf_t *out)
 {
     bytes_t name = history_map_name (history);
     s_section_t section = { position.seq, position.index, 0, (uint8_t) name.size };
@@ -49,7 +51,7 @@ s_write_section (const map_history_t *history, history_position_t position, uint
     buf_add (out, &section, sizeof section);
     buf_add (out, name.data, name.size);
     for (; count && (section.count == 0 || out->size < full); count--, section.count++)
-        s_write_record (history, count, names_transactions, now, out);
+        s_write_record (history, count, now, out);
     if (!out->failed)
         memcpy (out->data + section_at, &section, sizeof section);
     return count;
@@ -75,7 +77,7 @@ history_chunk_write (const histories_t *self, uint32_t local, uint64_t base, his
         //  If nothing up to the base is left, the history starts at a position that no cursor can have
         if (position.seq > base)
             position = (history_position_t) { base, UINT32_MAX };
-        count = s_write_section (history, position, count, full, place->names_transactions, now, out);
+        count = s_write_section (history, position, count, full, now, out);
         reached.serial = history->serial;
         reached.next = count ? history_position (history, count) : (history_position_t) { 0, 0 };
     }

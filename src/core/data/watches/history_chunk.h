@@ -11,7 +11,7 @@
 //
 //  A section starts with the position of its first record, and each record with that of the next older
 //  change. Numbers are little endian. left is the TTL in milliseconds, or 0, and age the time since the
-//  change. From format level 7, 128 is added to the kind if the change's transaction (u64) follows its value.
+//  change. 128 is added to the kind if the change's transaction (u64) follows its value.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef HISTORY_CHUNK_H_INCLUDED
 #define HISTORY_CHUNK_H_INCLUDED
@@ -24,7 +24,6 @@ typedef struct {
     uint64_t serial;         // Of the history that is being written, or after which the next one follows
     history_position_t next; // Its next record; 0: it is complete
     uint64_t upto;           // Changes up to this log entry are written even if they are after the base
-    bool names_transactions; // All members can read those
 } history_chunk_place_t;
 
 //  Appends about `most` bytes of the changes up to log entry `base`. Appends nothing at the end.

@@ -13,9 +13,7 @@
 #include "base/bytes.h"
 #include "base/hash_table.h"
 #include "base/timer_heap.h"
-#include "protocol/released_features.h"
 
-#define HISTORY_LEVEL FEATURE_WATCHES
 #define HISTORY_BYTES_DEFAULT (64u << 20)
 #define HISTORY_ABANDONED_MS (UINT64_C (7) * 24 * 3600 * 1000)
 

@@ -14,7 +14,7 @@ s_is_increment (bytes_t command)
     return bytes_strip_prefix (&command, "HINCRBY");
 }
 
-//  Below format level 7, the note of an increment lacks its result.
+//  A history that was loaded from disk can have notes of increments without their results.
 static bool
 s_lacks_result (const hash_note_t *note)
 {

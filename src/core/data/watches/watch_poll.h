@@ -6,20 +6,20 @@
 //      item    = span, kind u8, key size u32, value size u32, version u64, ttl u64, key, value
 //      span    = seq u64, index u32, scan u64, seen u64, partition u16, in snapshot u8
 //
-//  From format level 4, 128 is added to the scope to ask for notes (storage/writes/watch_notes.h).
-//  From level 6, 8 is added for the option `skipkept`, and 4 to get WATCH_ITEM_MORE in place of a change
-//  that is larger than `bytes`.
+//  128 is added to the scope to ask for notes (storage/writes/watch_notes.h).
+//  8 is added for the option `skipkept`, and 4 to get WATCH_ITEM_MORE in place of a change that is larger
+//  than `bytes`.
 //  Adding 64 instead asks only for the lag, and the reply is then a watch_lag_t.
 //  `bytes` limits the size of the reply. Each item has its partition's span as it is after that item.
 //  Partitions without an item have no changes.
 //
-//  From level 7, adding 2 asks for whole commits. A byte of further flags then precedes the key: 1 for the
-//  option `rows`, and 2 for a round (watch_round.h). With `rows`, each span of the request ends with row u64.
+//  Adding 2 asks for whole commits. A byte of further flags then precedes the key: 1 for the option `rows`,
+//  and 2 for a round (watch_round.h). With `rows`, each span of the request ends with row u64.
 //  If 128 is added to an item's kind, row u64, transaction u64, age u32 and flags u8 precede its key.
 //  If such a poll opens all its partitions for a snapshot, the start of the snapshot follows their items.
 //
-//  From level 5, adding 16 times a watch_sweep_t makes it a step of a sweep. Its key and its reply are then
-//  lists of map names, each preceded by its size (u8), and only the partitions of its spans matter.
+//  Adding 16 times a watch_sweep_t makes it a step of a sweep. Its key and its reply are then lists of map
+//  names, each preceded by its size (u8), and only the partitions of its spans matter.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef WATCH_POLL_H_INCLUDED
 #define WATCH_POLL_H_INCLUDED

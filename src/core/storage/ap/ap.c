@@ -1,6 +1,5 @@
 //  ap: creation, views, housekeeping and statistics of the AP maps; see ap.h.
 //  SPDX-License-Identifier: MPL-2.0
-#include "protocol/feature.h"
 #include "ap_ping.h"
 #include "ap_stranded.h"
 
@@ -105,8 +104,7 @@ s_review_stale_shares (ap_t *self, bool first, uint64_t now)
 static void
 s_drop_reverted_maps (ap_t *self)
 {
-    for (uint32_t number = 0; self->view->level >= FEATURE_MAP_REVERT && number < self->maps_count;
-         number++) {
+    for (uint32_t number = 0; number < self->maps_count; number++) {
         ap_map_t *map = self->maps[number];
         const map_settings_t *settings = view_map (self->view, map->name);
         if (!*settings->name || settings->mode == MAP_AP)

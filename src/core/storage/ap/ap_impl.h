@@ -98,7 +98,7 @@ typedef struct {
     uint64_t position, next; // Positions in the index after what was acknowledged, and sent
     uint64_t number;         // Of the push in flight; 0: none
     uint64_t probe;          // The number of the probes that follow that push; 0: none was sent
-    uint64_t sent_at, probed_at, overdue_at;
+    uint64_t sent_at, probed_at;
     unsigned tries;
     size_t size, size_max; // Of the push in flight, and of the next one
     uint64_t least_delay;  // The quickest acknowledgement so far
@@ -326,8 +326,7 @@ void
 uint64_t
     ap_sync_tick (ap_t *self, uint64_t now);
 void
-ap_send_digests (ap_t *self, const ap_map_t *map, uint32_t local, node_id_t to,
-                 const uint64_t digests[AP_BUCKETS]);
+ap_send_digests (ap_t *self, const ap_map_t *map, uint32_t local, node_id_t to);
 //  Begins a round as soon as possible. Only a full one includes the partitions whose epoch has not changed.
 void
 ap_request_round (ap_t *self, bool is_full, uint64_t now);

@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "ap_learner.h"
 
-#include "protocol/feature.h"
 #include "ap_impl.h"
 
 //  Returns NULL if the learner needs nothing of this map. It would ignore one that the view does not declare.
@@ -69,10 +68,6 @@ ap_learner_ask (ap_t *self, uint32_t local)
         if (!share || ap_learner_state (self, share, row->learner)->complete_in == row->epoch
             || ap_find_job (self, row->learner, map, local))
             continue;
-        uint64_t digests[AP_BUCKETS];
-        memcpy (digests, share->digests, sizeof digests);
-        //  Older releases answer only if they see a difference, so they are shown one in a single bucket.
-        digests[0] ^= self->view->level < FEATURE_AP_LEARNERS;
-        ap_send_digests (self, map, local, row->learner, digests);
+        ap_send_digests (self, map, local, row->learner);
     }
 }

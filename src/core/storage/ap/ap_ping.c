@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "ap_ping.h"
 
-#include "protocol/feature.h"
 #include "ap_stranded.h"
 
 #define S_INTERVAL 250 // Milliseconds
@@ -33,7 +32,7 @@ s_ping (ap_t *self, uint32_t local, uint64_t now)
 void
 ap_tick_pings (ap_t *self, uint64_t now)
 {
-    if (now < self->ping_at || self->view->level < FEATURE_AP_PINGS)
+    if (now < self->ping_at)
         return;
     self->ping_at = now + S_INTERVAL;
     for (uint32_t local = 0; local < self->local_partitions; local++) {

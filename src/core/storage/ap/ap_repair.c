@@ -1,7 +1,6 @@
 //  ap_repair: sends another replica the buckets that it has asked for, one acknowledged push at a time. The
 //  rounds that find the differences are in ap_sync.c.
 //  SPDX-License-Identifier: MPL-2.0
-#include "protocol/feature.h"
 #include "ap_stranded.h"
 
 #define S_LARGE (8 * AP_PUSH_MAX) // Bytes of values in one bucket of the index that are not sent together
@@ -151,17 +150,6 @@ s_fill (ap_t *self, const job_t *job, share_t *share, uint64_t now)
     return position;
 }
 
-//  Without probes, a push is taken for lost once the slowest link would have carried it and those ahead of
-//  it.
-static uint64_t
-s_resend_wait (const ap_t *self, const job_t *job)
-{
-    uint64_t ahead = 0;
-    for (const job_t *other = self->jobs; other < self->jobs + AP_JOBS_MAX; other++)
-        ahead += other->to && other != job ? other->size / AP_SLOWEST_JOB : 0;
-    return AP_JOB_WAIT + job->size / AP_SLOWEST_JOB + (ahead < AP_JOB_PATIENCE ? ahead : AP_JOB_PATIENCE);
-}
-
 //  Sends the next entries, or ends the job.
 static void
 s_continue_job (ap_t *self, job_t *job, uint64_t now)
@@ -174,7 +162,6 @@ s_continue_job (ap_t *self, job_t *job, uint64_t now)
     job->next = s_fill (self, job, share, now);
     job->size = self->entries.size;
     job->sent_at = job->probed_at = now;
-    job->overdue_at = now + s_resend_wait (self, job);
     job->probe = 0;
     job->tries++;
     job->number = ++self->number;
@@ -183,8 +170,7 @@ s_continue_job (ap_t *self, job_t *job, uint64_t now)
         return;
     }
     //  A learner acknowledges pushes at once, but answers a probe only when they are on its disk.
-    if (self->entries.size == 0 && !job->is_confirmed && ap_learner_state (self, share, job->to)
-        && self->view->level >= FEATURE_AP_LEARNERS) {
+    if (self->entries.size == 0 && !job->is_confirmed && ap_learner_state (self, share, job->to)) {
         ap_send (
             self, job->local, job->to,
             PEER_MESSAGE (AP_PROBE, .partition = ap_partition (self, job->local), .number = job->number));
@@ -259,12 +245,8 @@ ap_tick_jobs (ap_t *self, uint64_t now)
         job_t *job = &self->jobs[index];
         if (job->to == 0)
             continue;
-        if (job->probed_at + AP_JOB_WAIT <= now) {
-            if (self->view->level >= FEATURE_RESEND_PROBES)
-                s_probe_job (self, job, now);
-            else if (now >= job->overdue_at)
-                s_retry_job (self, job, now);
-        }
+        if (job->probed_at + AP_JOB_WAIT <= now)
+            s_probe_job (self, job, now);
         busy |= job->to != 0;
     }
     return busy;

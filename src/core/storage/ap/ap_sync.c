@@ -2,7 +2,6 @@
 //  of the view, replicas compare digests. A replica that finds a difference pulls the affected buckets, and
 //  receives them as pushes that it acknowledges one by one. Each replica fetches only what it lacks itself.
 //  SPDX-License-Identifier: MPL-2.0
-#include "protocol/feature.h"
 #include "protocol/size_ceilings.h"
 #include "ap_ping.h"
 #include "ap_stranded.h"
@@ -34,30 +33,22 @@ ap_push (ap_t *self, const ap_map_t *map, uint32_t local, ap_writer_t writer)
     for (unsigned index = 0; index < count && self->entries.size && !self->entries.failed; index++)
         ap_send (self, local, ids[index],
                  PEER_MESSAGE (AP_PUSH, .map = map->name, .entries = buf_bytes (&self->entries),
-                               .has_writer = writer.hash && self->view->level >= FEATURE_AP_WRITERS,
-                               .writer = writer.hash, .request_id = writer.id));
+                               .has_writer = writer.hash != 0, .writer = writer.hash,
+                               .request_id = writer.id));
     buf_reset (&self->entries); // If out of memory a later round repairs it
     buf_trim (&self->entries, 8 * AP_PUSH_MAX);
     buf_trim (&self->scratch, 8 * AP_PUSH_MAX);
 }
 
 void
-ap_send_digests (ap_t *self, const ap_map_t *map, uint32_t local, node_id_t to,
-                 const uint64_t digests[AP_BUCKETS])
+ap_send_digests (ap_t *self, const ap_map_t *map, uint32_t local, node_id_t to)
 {
-    const uint64_t stranding = map->shares[local]->stranding;
+    const share_t *share = map->shares[local];
     ap_send (self, local, to,
              PEER_MESSAGE (AP_DIGEST, .map = map->name, .partition = ap_partition (self, local),
                            .epoch = ap_row (self, local)->epoch,
-                           .digests = bytes_of (digests, AP_DIGESTS_SIZE),
-                           .has_stranding = stranding && self->view->level >= FEATURE_AP_PINGS,
-                           .stranding = stranding));
-}
-
-static void
-s_send_digests (ap_t *self, const ap_map_t *map, uint32_t local, node_id_t to)
-{
-    ap_send_digests (self, map, local, to, map->shares[local]->digests);
+                           .digests = bytes_of (share->digests, AP_DIGESTS_SIZE),
+                           .has_stranding = share->stranding != 0, .stranding = share->stranding));
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -106,7 +97,7 @@ s_round_step (ap_t *self, uint64_t now)
         for (unsigned index = 0; index < count; index++)
             if (ids[index] != row->learner
                 || (row->primary == self->id && !ap_find_job (self, row->learner, map, local)))
-                s_send_digests (self, map, local, ids[index]);
+                ap_send_digests (self, map, local, ids[index]);
         shares--;
     }
     if (self->round_share < all)
@@ -143,7 +134,7 @@ s_leave (ap_t *self, ap_map_t *map, uint32_t local, uint64_t now)
             has |= share->done[index] == row->reps[rep];
         done += has;
         if ((!has || share->stranding) && ask)
-            s_send_digests (self, map, local, row->reps[rep]);
+            ap_send_digests (self, map, local, row->reps[rep]);
     }
     if (ask)
         share->leave_request_at = now + AP_LEAVE_ASK;
@@ -283,7 +274,7 @@ s_pushed (ap_t *self, node_id_t from, const ap_push_msg_t *push, uint64_t now)
     const part_t *row = ap_row (self, local);
     //  If a learner waited for its disk after every push, a slow one would hold up the rebuild for many
     //  minutes.
-    const bool confirms = row->learner != self->id || self->view->level < FEATURE_AP_LEARNERS;
+    const bool confirms = row->learner != self->id;
     if (!has_lost || part_has (row, from))
         ap_transmit (self, local, from, PEER_MESSAGE (AP_ACK, .number = push->number), confirms);
     //  A learner ignores its primary's digests while it is pushing entries to that primary.
@@ -344,8 +335,7 @@ s_digested (ap_t *self, node_id_t from, const ap_digest_msg_t *digest)
     if (mask == 0 && part_role (row, from) != ROLE_NONE && row->learner != self->id && !digest->stranding)
         return true;
     //  These digests do not cover our pushes in transit, so a pull would fetch our own entries back.
-    job_t *job = share && self->view->level >= FEATURE_RESEND_PROBES ? ap_find_job (self, from, map, local)
-                                                                     : NULL;
+    job_t *job = share ? ap_find_job (self, from, map, local) : NULL;
     if (job && ap_job_share (self, job)) {
         job->has_ignored_digests = true;
         return true;
@@ -368,12 +358,12 @@ s_asked_for_digests (ap_t *self, node_id_t from, const ap_digest_please_msg_t *r
     uint32_t local = (uint32_t) request->partition / self->config.actors;
     const ap_map_t *map = s_is_ap (self, request->map) ? ap_map (self, request->map, false) : NULL;
     if (map && map->shares[local] && ap_listed (self, local) == 2)
-        s_send_digests (self, map, local, from);
+        ap_send_digests (self, map, local, from);
     return true;
 }
 
 static bool
-s_pulled (ap_t *self, node_id_t from, ap_pull_msg_t *pull, uint64_t now)
+s_pulled (ap_t *self, node_id_t from, const ap_pull_msg_t *pull, uint64_t now)
 {
     if (!s_owns (self, pull->partition))
         return false;
@@ -383,8 +373,6 @@ s_pulled (ap_t *self, node_id_t from, ap_pull_msg_t *pull, uint64_t now)
     if (!share || part_role (ap_row (self, local), from) == ROLE_NONE)
         return true;
     ap_note_progress (self, share, from, 0, now);
-    if (self->view->level < FEATURE_AP_PINGS) // The answer does not say which digests it refers to
-        pull->stranding = share->stranding;
     if (share->old)
         ap_hand_over_share (self, map, local); // Another copy lives
     else if (pull->buckets)

@@ -3,26 +3,23 @@
 #include "fence_expiry.h"
 
 #include "base/fault_rules.h"
-#include "protocol/feature.h"
 #include "storage/maps/storage_state.h"
 #include "transactions_impl.h"
 
 lock_change_t
-fence_change (const storage_t *storage, const partition_t *part, bytes_t map, bytes_t key, uint64_t token,
-              uint64_t now)
+fence_change (const partition_t *part, bytes_t map, bytes_t key, uint64_t token, uint64_t now)
 {
-    lock_change_t change = { .kind = LOCK_FENCE, .map = map, .key = key, .token = token };
-    if (storage_level (storage) >= FEATURE_MANY_FENCES) {
-        change.timed = true;
-        change.number = locks_time (&part->locks, now);
-        change.lease = part->locks.allowance;
-    }
-    return change;
+    return (lock_change_t) { .kind = LOCK_FENCE,
+                             .map = map,
+                             .key = key,
+                             .token = token,
+                             .timed = true,
+                             .number = locks_time (&part->locks, now),
+                             .lease = part->locks.allowance };
 }
 
 bool
-fence_expiry_check (const storage_t *storage, partition_t *part, lock_t *lock, bool has_entry, uint64_t now,
-                    lock_change_t *change)
+fence_expiry_check (partition_t *part, lock_t *lock, bool has_entry, uint64_t now, lock_change_t *change)
 {
     uint64_t wait = 0;
     *change = (lock_change_t) { .kind = LOCK_FENCE, .map = lock_map (lock), .key = lock_key (lock) };
@@ -30,12 +27,11 @@ fence_expiry_check (const storage_t *storage, partition_t *part, lock_t *lock, b
         wait = lock->fence_ends - sooner (lock->fence_ends, locks_time (&part->locks, now));
         if (!wait && part->primary.snapshot) // A learner would have to keep the removal in its bounded queue
             wait = LOCK_FLOOR_STEP;
-    } else if (!lock->fence_ends && (has_entry || storage_level (storage) < FEATURE_MANY_FENCES)) {
-        lock->fence_idle = !has_entry; // At older format levels, only this member measures the hour
+    } else if (!lock->fence_ends && has_entry)
         wait = LOCK_FLOOR;
-    } else {
-        *change = fence_change (storage, part, lock_map (lock), lock_key (lock), lock->fence, now);
-        change->over = change->timed && !has_entry;
+    else {
+        *change = fence_change (part, lock_map (lock), lock_key (lock), lock->fence, now);
+        change->over = !has_entry;
     }
     if (wait)
         locks_postpone (&part->locks, &lock->floor, now + wait);
@@ -59,8 +55,7 @@ uint64_t
 fence_clock_due (const storage_t *storage, const partition_t *part)
 {
     const locks_t *locks = &part->locks;
-    if (!(locks->expiring || locks->must_log_allowance) || storage_level (storage) < FEATURE_MANY_FENCES
-        || LEFT_OUT (fence_clock))
+    if (!(locks->expiring || locks->must_log_allowance) || LEFT_OUT (fence_clock))
         return UINT64_MAX;
     if (locks->must_log_allowance && !storage->cluster.restoring)
         return 0;

@@ -4,7 +4,6 @@
 #include "replica_lock.h"
 
 #include "storage/feeds/log_tail.h"
-#include "protocol/feature.h"
 #include "monitoring/statistics/stats.h"
 #include "intents.h"
 #include "storage/requests/lapse_log.h"
@@ -205,7 +204,7 @@ replica_lock_token (const storage_t *self, const partition_t *part, uint64_t now
 {
     uint64_t base = self->cluster.view ? replica_range_start (self, part->epoch)
                                        : part->epoch << LOCK_COUNT_BITS;
-    return locks_token (&part->locks, base, storage_level (self), now + self->wall_offset);
+    return locks_token (&part->locks, base, now + self->wall_offset);
 }
 
 static bool
@@ -217,10 +216,8 @@ s_grant (storage_t *self, partition_t *part, waiter_t *waiter, uint64_t now)
     lock_change_t change = {
         .kind = LOCK_GRANTED, .token = token, .left = waiter->lease, .lease = waiter->lease
     };
-    if (storage_level (self) >= FEATURE_HOLDERS) {
-        change.holder.origin = holder_load (waiter->holder).origin;
-        change.holder.acquired = change.holder.renewed = now + self->wall_offset;
-    }
+    change.holder.origin = holder_load (waiter->holder).origin;
+    change.holder.acquired = change.holder.renewed = now + self->wall_offset;
     if (!s_end_wait (self, part, waiter, &change, now))
         return false;
     self->stats->lock_grants++;
@@ -261,14 +258,10 @@ replica_lock_serve (storage_t *self, partition_t *part, lock_t *lock, uint64_t n
 void
 replica_lock_keep_token (storage_t *self, partition_t *part, const lock_t *lock, uint64_t now)
 {
-    //  Where the table has a fixed size, floors that no request has asked for must leave room for locks
-    bool room = storage_level (self) >= FEATURE_MANY_FENCES
-                || (part->locks.names.count < LOCKS_LEVEL_4_NAMES / 2
-                    && part->locks.bytes < LOCKS_LEVEL_4_BYTES / 2);
     if (lock->fence >= lock->token
-        || !(lock->fence || (room && map_find_entry (self, part, lock_map (lock), lock_key (lock)))))
+        || !(lock->fence || map_find_entry (self, part, lock_map (lock), lock_key (lock))))
         return;
-    lock_change_t change = fence_change (self, part, lock_map (lock), lock_key (lock), lock->token, now);
+    lock_change_t change = fence_change (part, lock_map (lock), lock_key (lock), lock->token, now);
     (void) replica_lock_log (self, part, &change, now); // If the log is full, the release fails as well
 }
 
@@ -334,14 +327,14 @@ s_end_floor (storage_t *self, partition_t *part, lock_t *lock, uint64_t now)
 {
     bool has_entry = map_find_entry (self, part, lock_map (lock), lock_key (lock));
     lock_change_t change;
-    return !fence_expiry_check (self, part, lock, has_entry, now, &change)
+    return !fence_expiry_check (part, lock, has_entry, now, &change)
            || replica_lock_log (self, part, &change, now);
 }
 
 static bool
 s_log_clock (storage_t *self, partition_t *part, uint64_t now)
 {
-    lock_change_t change = fence_change (self, part, bytes_str (""), bytes_str (""), 0, now);
+    lock_change_t change = fence_change (part, bytes_str (""), bytes_str (""), 0, now);
     return replica_lock_log (self, part, &change, now);
 }
 

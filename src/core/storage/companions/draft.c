@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "draft.h"
 
-#include "protocol/feature.h"
 #include "storage/feeds/archive.h"
 #include "data/collections/collection.h"
 #include "data/tree/garbage.h"
@@ -137,10 +136,6 @@ draft_begin (tree_draft_t *self, storage_t *storage, partition_t *part, bytes_t 
     source->lasting = s_nothing;
     source->budget = storage->sandbox.budget;
     source->is_rehearsal = storage->sandbox.read_node != NULL;
-    uint64_t level = storage->sandbox.level ? *storage->sandbox.level : storage_level (storage);
-    source->allows_stale_index = level >= FEATURE_STALE_INDEX;
-    source->allows_groups = level >= FEATURE_CONSUMER_GROUPS;
-    source->records_attempts = level >= FEATURE_CONSUMER_TIMES;
     source->seed = hash_key (&storage->secret, bytes_of (id, sizeof id));
     source->memory_max = 2 * accepted_value_max (storage) + S_MEMORY_SLACK;
     memcpy (source->id, id, PAGES_ID_SIZE);

@@ -157,7 +157,7 @@ s_begin (storage_t *self, partition_t *part, uint64_t id, timestamps_t moment)
     //  What is not committed yet will be, or the partition gets another primary, which knows no archive
     snapshot_reader_begin (&archive->reader, part->sequence, self->config.move_bytes);
     archive->reader.skips_kept = true;
-    return lock_reader_open_for_backup (&archive->locks, &part->locks, part->sequence, moment.now);
+    return lock_reader_open (&archive->locks, &part->locks, part->sequence, LOCKS_FOR_BACKUP, moment.now);
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -100,7 +100,7 @@ log_tail_add_lock (storage_t *self, partition_t *part, const lock_change_t *chan
     buf_t *items = &part->tail->items;
     size_t size = items->size, entry_at = s_begin_item (items, seq, now);
     lock_change_t saved = *change;
-    saved.holder = (holder_t) { .acquired = 0 }; // Older releases must be able to read the backup
+    saved.holder = (holder_t) { .acquired = 0 }; // Backups contain no holders
     log_entry_lock (items, &saved);
     s_end_item (self, part, size, entry_at);
 }

@@ -4,7 +4,6 @@
 
 #include <stdlib.h>
 
-#include "protocol/feature.h"
 #include "storage/maps/map.h"
 #include "monitoring/statistics/stats.h"
 #include "entry_walk.h"
@@ -163,7 +162,7 @@ range_sums_begin (range_sums_t *self, storage_t *storage, const partition_t *par
     *self = (range_sums_t) { .since = since, .bits = RANGE_SUMS_BITS_MIN };
     while (self->bits < RANGE_SUMS_BITS_MAX && UINT64_C (1) << self->bits < (own > wanted ? own : wanted))
         self->bits++;
-    if (storage->cluster.view->level >= FEATURE_VERIFY && !LEFT_OUT (range_deadlines))
+    if (!LEFT_OUT (range_deadlines))
         self->expiring = s_count_expiring (storage, part);
     return s_make_bits (&self->differ, self->bits) && s_make_bits (&self->newer, self->bits);
 }

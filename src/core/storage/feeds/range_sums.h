@@ -9,10 +9,9 @@
 //  Numbers are little endian. A name is a hash of map and key. A sum covers names, versions, values, and
 //  whether there is a deadline.
 //
-//  From format level 5, a primary that has deadlines adds RANGE_SUMS_TTLS to `bits`. The sums are then
-//  followed by the number of TTLs in each range (u64), and the names by these TTLs (u64 milliseconds),
-//  ordered by range and name. They are compared as in slice_digest.h. Below that level, a range in which the
-//  learner has a deadline always counts as different.
+//  A primary that has deadlines adds RANGE_SUMS_TTLS to `bits`. The sums are then followed by the number of
+//  TTLs in each range (u64), and the names by these TTLs (u64 milliseconds), ordered by range and name. They
+//  are compared as in slice_digest.h.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef RANGE_SUMS_H_INCLUDED
 #define RANGE_SUMS_H_INCLUDED

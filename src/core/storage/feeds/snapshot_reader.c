@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "base/fault_rules.h"
-#include "protocol/feature.h"
 #include "storage/maps/map.h"
 #include "data/backup_files/snapshot_chunk.h"
 
@@ -358,14 +357,14 @@ s_applied (const partition_t *part)
 
 //  Locks cannot be read a second time, so they stay in the buffer for large entries until they have arrived.
 static void
-s_load_locks (snapshot_reader_t *self, partition_t *part, unsigned level, uint64_t now)
+s_load_locks (snapshot_reader_t *self, partition_t *part, uint64_t now)
 {
     if (self->large.size)
         self->large_waits = self->large_at == self->large.size;
     else if (LEFT_OUT (locks_move))
-        locks_encode (&(locks_t) { .held = 0 }, s_applied (part), level, now, &self->large);
+        locks_encode (&(locks_t) { .held = 0 }, s_applied (part), LOCKS_FOR_REPLICA, now, &self->large);
     else if (lock_reader_is_open (&self->locks)
-             || lock_reader_open (&self->locks, &part->locks, s_applied (part), level, now))
+             || lock_reader_open (&self->locks, &part->locks, s_applied (part), LOCKS_FOR_REPLICA, now))
         lock_reader_read (&self->locks, S_LOCK_PIECES * self->most, &self->large);
     else
         self->large.failed = true;
@@ -384,11 +383,8 @@ s_load_history (snapshot_reader_t *self, const storage_t *storage, const partiti
         //  A member's checkpoint has values that are newer than its base. Replay cannot tell from those what
         //  an earlier edit produced, so the history must reach as far as they do.
         uint64_t recorded = storage->histories.partitions[local].applied;
-        if (!self->history.upto && self->newest > self->base && !LEFT_OUT (history_checkpoint)
-            && storage_level (storage) >= FEATURE_STRING_EDITS)
+        if (!self->history.upto && self->newest > self->base && !LEFT_OUT (history_checkpoint))
             self->history.upto = recorded > s_applied (part) ? recorded : s_applied (part);
-        self->history.names_transactions = storage_level (storage) >= FEATURE_WHOLE_COMMITS
-                                           && !LEFT_OUT (follow_named_moves);
         history_chunk_write (&storage->histories, local, self->base, &self->history,
                              S_HISTORY_PIECES * self->most, now, &self->large);
         if (self->large.size || self->large.failed)
@@ -399,12 +395,11 @@ s_load_history (snapshot_reader_t *self, const storage_t *storage, const partiti
 
 //  Returns the position after the sessions that it has appended to out.
 static uint64_t
-s_write_sessions (snapshot_reader_t *self, const storage_t *storage, const partition_t *part,
-                  const snapshot_reader_piece_t *piece, size_t most, buf_t *out)
+s_write_sessions (snapshot_reader_t *self, const partition_t *part, const snapshot_reader_piece_t *piece,
+                  size_t most, buf_t *out)
 {
-    bool has_results = storage_level (storage) >= FEATURE_LARGE_RESULTS && !LEFT_OUT (large_results_move);
     uint64_t next = dedup_encode (&part->sessions, piece->first, piece->next, most, out,
-                                  has_results ? &self->omitted : NULL);
+                                  LEFT_OUT (large_results_move) ? NULL : &self->omitted);
     out->failed = out->failed || self->omitted.failed;
     self->omitted.failed = false;
     return next;
@@ -412,8 +407,7 @@ s_write_sessions (snapshot_reader_t *self, const storage_t *storage, const parti
 
 //  Replication 9, rule 3: sessions come last.
 static void
-s_read_sessions (snapshot_reader_t *self, const storage_t *storage, const partition_t *part, buf_t *out,
-                 snapshot_reader_piece_t *piece)
+s_read_sessions (snapshot_reader_t *self, const partition_t *part, buf_t *out, snapshot_reader_piece_t *piece)
 {
     *piece = (snapshot_reader_piece_t) { .kind = SNAPSHOT_READER_SESSIONS,
                                          .flags = CHUNK_SESSIONS,
@@ -421,7 +415,7 @@ s_read_sessions (snapshot_reader_t *self, const storage_t *storage, const partit
     if (LEFT_OUT (sessions_move))
         dedup_encode (&(dedup_t) { .floor = part->sessions.floor }, 0, 0, 1, out, NULL);
     else
-        piece->next = s_write_sessions (self, storage, part, piece, self->most, out);
+        piece->next = s_write_sessions (self, part, piece, self->most, out);
     if (out->failed)
         return;
     self->sessions_at = piece->next;
@@ -471,20 +465,19 @@ s_load_results (snapshot_reader_t *self, const partition_t *part)
 }
 
 static void
-s_write_last (const storage_t *storage, const partition_t *part, buf_t *out)
+s_write_last (const partition_t *part, buf_t *out)
 {
     dedup_encode (&(dedup_t) { .floor = part->sessions.floor }, 0, 0, 1, out, NULL);
-    if (storage_level (storage) >= FEATURE_JOINT_JUMP && !LEFT_OUT (jumps_move))
+    if (!LEFT_OUT (jumps_move))
         jumps_encode (part->jumps, out);
 }
 
 //  Sent only when all other pieces have arrived.
 static void
-s_read_last (snapshot_reader_t *self, const storage_t *storage, const partition_t *part, buf_t *out,
-             snapshot_reader_piece_t *piece)
+s_read_last (snapshot_reader_t *self, const partition_t *part, buf_t *out, snapshot_reader_piece_t *piece)
 {
     *piece = (snapshot_reader_piece_t) { .kind = SNAPSHOT_READER_LAST, .flags = CHUNK_SESSIONS | CHUNK_LAST };
-    s_write_last (storage, part, out);
+    s_write_last (part, out);
     if (!out->failed)
         self->stage = SNAPSHOT_READER_AT_END;
 }
@@ -500,7 +493,7 @@ snapshot_reader_next (snapshot_reader_t *self, storage_t *storage, partition_t *
     if (self->large_at == self->large.size && self->stage == SNAPSHOT_READER_AT_ENTRIES)
         s_read_entries (self, storage, part, out, piece, now);
     if (self->stage == SNAPSHOT_READER_AT_LOCKS && !out->failed && out->size == begin)
-        s_load_locks (self, part, storage_level (storage), now);
+        s_load_locks (self, part, now);
     if (self->stage == SNAPSHOT_READER_AT_HISTORY && self->large_at == self->large.size)
         s_load_history (self, storage, part, now);
     if (self->stage == SNAPSHOT_READER_AT_LAST && all_there && self->omitted.size)
@@ -514,9 +507,9 @@ snapshot_reader_next (snapshot_reader_t *self, storage_t *storage, partition_t *
     if (!out->failed && out->size == begin && self->large_at < self->large.size)
         s_read_large (self, out, piece);
     else if (!out->failed && out->size == begin && self->stage == SNAPSHOT_READER_AT_SESSIONS)
-        s_read_sessions (self, storage, part, out, piece);
+        s_read_sessions (self, part, out, piece);
     else if (!out->failed && self->stage == SNAPSHOT_READER_AT_LAST && all_there)
-        s_read_last (self, storage, part, out, piece);
+        s_read_last (self, part, out, piece);
     piece->bytes = out->size - begin;
     return !out->failed && out->size > begin;
 }
@@ -540,9 +533,9 @@ snapshot_reader_again (snapshot_reader_t *self, storage_t *storage, partition_t 
     else if (piece->kind == SNAPSHOT_READER_LARGE)
         buf_add (out, self->large.data + piece->begin, piece->end - piece->begin);
     else if (piece->kind == SNAPSHOT_READER_SESSIONS)
-        s_write_sessions (self, storage, part, piece, SIZE_MAX, out);
+        s_write_sessions (self, part, piece, SIZE_MAX, out);
     else
-        s_write_last (storage, part, out);
+        s_write_last (part, out);
 }
 
 //  The checkpoint of a cluster member includes entries that change while it is written.

@@ -135,8 +135,7 @@ gate_wait (op_context_t *call)
         memcpy (parked->state, &call->conflict, sizeof call->conflict);
         return false;
     }
-    bool offers = !asks && storage_level (call->storage) >= FEATURE_PARKING;
-    meta_t meta = { .given = META_retry | (offers ? META_park : 0), .retry = INTENTS_RETRY_MS };
+    meta_t meta = { .given = META_retry | (asks ? 0 : META_park), .retry = INTENTS_RETRY_MS };
     call->storage->stats->tryagain++;
     wire_reply (call->out, call->request->id, ZGRID_TRYAGAIN, value_nil (), 0, &meta);
     return false;

@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "footprint.h"
 
-#include "protocol/feature.h"
 #include "cluster/view/sizes.h"
 #include "protocol/companion_name.h"
 #include "storage/ap/ap.h"
@@ -152,11 +151,11 @@ s_is_outdated (const partition_t *part)
 }
 
 static plan_group_t
-s_group (const storage_t *storage, const partition_t *part)
+s_group (const partition_t *part)
 {
     if (part->role == ROLE_PRIMARY)
         return GROUP_PRIMARIES;
-    return !s_is_outdated (part) && storage_level (storage) >= SIZES_LEVEL ? GROUP_BACKUPS : GROUP_NONE;
+    return s_is_outdated (part) ? GROUP_NONE : GROUP_BACKUPS;
 }
 
 //  Sorts the replicas into the groups of the plan, and divides the actor's use into the parts of a report.
@@ -171,7 +170,7 @@ s_add_up (storage_t *storage)
         struct partition_memory *memory = part->memory;
         memory->is_growing = memory->is_growing && part->role == ROLE_LEARNER;
         memory->evictable = room_minus (memory->evictable, memory->kept);
-        memory->group = (uint8_t) s_group (storage, part);
+        memory->group = (uint8_t) s_group (part);
         self->evictable += part->role == ROLE_NONE ? 0 : memory->evictable.bytes;
         if (memory->group != GROUP_NONE)
             evictable = room_plus (evictable, memory->evictable);
@@ -376,10 +375,9 @@ storage_encode_sizes (storage_t *self, uint64_t now, buf_t *out)
 {
     footprint_measure (self, now);
     const struct ap *ap = self->ap;
-    bool with_entries = storage_level (self) >= FEATURE_CLUSTER_SETTINGS;
     const account_t *entries = &limits_node (self)->entries.account;
     size_limit_t limit = { .bytes = s_reported_bytes (self->limits),
-                           .entries = with_entries && entries->share ? account_limit (entries) : 0 };
+                           .entries = entries->share ? account_limit (entries) : 0 };
     sizes_encode_limit (limit, out);
     for (uint32_t local = 0; local < self->local_partitions; local++) {
         const partition_t *part = &self->partitions[local];
@@ -390,7 +388,7 @@ storage_encode_sizes (storage_t *self, uint64_t now, buf_t *out)
         uint64_t ap_bytes = ap ? s_with_tables (ap_pool (ap), ap_partition_bytes (ap, local)) : 0;
         partition_size_t size = { .bytes = s_with_tables (&self->pool, used) + ap_bytes,
                                   .kept = s_with_tables (&self->pool, used - evictable) + ap_bytes,
-                                  .entries = with_entries ? self->tallies[local].entries : 0 };
+                                  .entries = self->tallies[local].entries };
         sizes_encode_partition (part->id, size, out);
     }
 }

@@ -5,7 +5,6 @@
 #include <sys/param.h>
 
 #include "cluster/view/sizes.h"
-#include "protocol/feature.h"
 #include "companion_sweep.h"
 #include "limits_impl.h"
 #include "memory_plan.h"
@@ -196,8 +195,8 @@ s_may_differ_from_primaries (const storage_t *self)
 static bool
 s_may_ask (const storage_t *self)
 {
-    return !self->cluster.alone && self->cluster.view && storage_level (self) >= SIZES_LEVEL
-           && self->limits->fit == FIT_ENOUGH && !s_may_differ_from_primaries (self);
+    return !self->cluster.alone && self->cluster.view && self->limits->fit == FIT_ENOUGH
+           && !s_may_differ_from_primaries (self);
 }
 
 static bool
@@ -275,12 +274,9 @@ s_plan_input (storage_t *self, const limit_t *limit, uint64_t used)
     const account_t *account = &limit->account;
     uint64_t metadata = limit == &limits_node (self)->bytes ? metadata_charged (self) : 0;
     uint64_t most = account_limit (account);
-    //  Older members can only be asked for bytes, which removes far too many entries if the oldest are small.
-    bool spares_backups = limit == &limits_node (self)->entries
-                          && storage_level (self) < FEATURE_EVICT_ENTRIES;
     return (plan_input_t) { .limit = most - sooner (most, metadata),
                             .excess = (int64_t) metadata - account_left (account, used),
-                            .small = spares_backups ? UINT64_MAX : most / PLAN_SMALL,
+                            .small = most / PLAN_SMALL,
                             .node = budget_totals (account->budget),
                             .own = account->report };
 }
@@ -402,11 +398,7 @@ memory_targets_tick (storage_t *self, uint64_t now)
 static void
 s_send (storage_t *self, room_request_fn *send, const partition_t *part)
 {
-    room_t keep = part->memory->keep, size = part->memory->evictable;
-    if (keep.entries != UINT64_MAX && storage_level (self) < FEATURE_EVICT_ENTRIES) {
-        double fraction = (double) keep.entries / (double) size.entries;
-        keep = (room_t) { UINT64_MAX, sooner (keep.bytes, (uint64_t) ((double) size.bytes * fraction)) };
-    }
+    room_t keep = part->memory->keep;
     send (self, part,
           PEER_MESSAGE (EVICT, .keep = keep.bytes, .has_entries = keep.entries != UINT64_MAX,
                         .entries = keep.entries));
@@ -423,7 +415,7 @@ bool
 memory_targets_send (storage_t *self, room_request_fn *send, uint64_t now)
 {
     struct limits *limits = self->limits;
-    bool is_over = !self->cluster.alone && storage_level (self) >= SIZES_LEVEL
+    bool is_over = !self->cluster.alone
                    && (s_holds_too_much (&limits->eviction.entries.account)
                        || s_holds_too_much (&limits->eviction.bytes.account));
     for (uint32_t local = 0; (limits->has_requests || is_over) && local < self->local_partitions; local++) {

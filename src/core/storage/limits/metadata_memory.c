@@ -39,8 +39,7 @@ metadata_measure (const storage_t *storage)
 static bool
 s_counts (const storage_t *storage)
 {
-    return s_account (storage)->share && storage_level (storage) >= FEATURE_MANY_FENCES
-           && !storage->cluster.restoring;
+    return s_account (storage)->share && !storage->cluster.restoring;
 }
 
 static uint64_t
@@ -125,8 +124,7 @@ metadata_follow (storage_t *storage, int64_t left, uint64_t now)
 {
     metadata_memory_t *self = &storage->limits->metadata;
     self->due_at = now + S_INTERVAL_MS;
-    bool measures = s_account (storage)->share && storage_level (storage) >= FEATURE_MANY_FENCES;
-    self->bytes = measures ? metadata_measure (storage) : (metadata_bytes_t) { .locks = 0 };
+    self->bytes = s_account (storage)->share ? metadata_measure (storage) : (metadata_bytes_t) { .locks = 0 };
     s_publish (storage);
     if (s_account (storage)->share && s_is_inheriting (storage, left))
         s_inherit (storage);

@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "request_limits.h"
 
-#include "protocol/feature.h"
 #include "data/collections/collection.h"
 #include "data/partition/intent.h"
 #include "protocol/op_options.h"
@@ -71,10 +70,9 @@ request_limits_excuse_value (const op_context_t *call, uint64_t size)
                && (is_stored || s_moves_oversize (call) || s_continues_transaction (call, request)));
 }
 
-//  A transaction in several slices can exceed every single value. Release 0.5 would not replicate its entry.
+//  A transaction in several slices can exceed every single value.
 uint64_t
 request_limits_changes_max (const op_context_t *call)
 {
-    bool is_unlimited = call->decided && storage_level (call->storage) >= FEATURE_ACCEPTED_SIZES;
-    return is_unlimited || s_moves_oversize (call) ? VALUE_CEILING : accepted_value_max (call->storage);
+    return call->decided || s_moves_oversize (call) ? VALUE_CEILING : accepted_value_max (call->storage);
 }

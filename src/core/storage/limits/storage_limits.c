@@ -6,7 +6,6 @@
 #include "base/mem.h"
 #include "cluster/view/sizes.h"
 #include "monitoring/statistics/stats.h"
-#include "protocol/feature.h"
 #include "limits_impl.h"
 #include "memory_plan.h"
 #include "memory_targets.h"
@@ -47,7 +46,7 @@ static member_fit_t
 s_own_fit (const storage_t *self, const view_t *view)
 {
     const member_t *own = view_member (view, self->cluster.self);
-    bool is_checked = own && view->level >= FEATURE_CLUSTER_SETTINGS && view->members_count > 1;
+    bool is_checked = own && view->members_count > 1;
     return is_checked && !LEFT_OUT (too_small) ? own->fit : FIT_ENOUGH;
 }
 
@@ -589,14 +588,13 @@ limits_admit_growth (storage_t *self, const map_t *map, uint64_t bytes, uint64_t
 //  ------------------------------------------------------------------------------------------------
 //  Learners
 
-//  Replication can take a member somewhat beyond its limit, so a rebuild must be allowed to do the same. This
-//  is safe only where the coordinator knows the sizes. Its own bound is half as large, so that an inexact
-//  estimate does not waste a transfer.
+//  Replication can take a member somewhat beyond its limit, so a rebuild must be allowed to do the same. The
+//  coordinator's own bound is half as large, so that an inexact estimate does not waste a transfer.
 static uint64_t
 s_tolerance (const storage_t *self)
 {
     uint64_t limit = account_limit (&limits_node (self)->bytes.account);
-    return storage_level (self) >= SIZES_LEVEL ? limit / SIZES_TOLERANCE * 2 : 0;
+    return limit / SIZES_TOLERANCE * 2;
 }
 
 uint64_t

@@ -5,7 +5,6 @@
 #include "storage/feeds/archive.h"
 #include "data/backup_files/archive_changes.h"
 #include "data/backup_files/snapshot_chunk.h"
-#include "protocol/feature.h"
 #include "storage/limits/storage_limits.h"
 #include "storage/limits/storage_maps.h"
 #include "storage/commit/barrier.h"
@@ -211,8 +210,6 @@ static bool
 s_allows_collections (op_context_t *call, bytes_t map)
 {
     const view_t *view = call->storage->cluster.view;
-    if (storage_level (call->storage) < COLLECTION_LEVEL)
-        return call_refuse_for (call, REFUSAL_NEEDS_COLLECTIONS);
     return !view || view_map (view, companion_owner (map))->mode != MAP_AP
            || call_refuse (call, ZGRID_NOT_IN_AP_MODE, "an AP map cannot hold collections");
 }
@@ -368,17 +365,6 @@ s_restore_entries (op_context_t *call, bytes_t chunk)
         call_refuse_no_memory (call);
 }
 
-//  A restore into fewer partitions could build a table that release 0.4 cannot load. Only the lock that
-//  carries the last token is exempt, because it is gone after a millisecond.
-static bool
-s_overfills_locks (const op_context_t *call, const lock_change_t *change)
-{
-    const locks_t *locks = &call->partition->locks;
-    return storage_level (call->storage) < FEATURE_MANY_FENCES && change->left != 1
-           && (locks->names.count >= LOCKS_LEVEL_4_NAMES || locks->bytes >= LOCKS_LEVEL_4_BYTES)
-           && !locks_find (locks, change->map, change->key);
-}
-
 //  With px the lock is held, else the token is the smallest that a write may carry.
 static void
 s_restore_lock (op_context_t *call)
@@ -389,12 +375,9 @@ s_restore_lock (op_context_t *call)
         .kind = LOCK_GRANTED, .map = map, .key = key, .token = options->fence, .left = options->time
     };
     if (!(options->given & OPT_px))
-        change = fence_change (call->storage, call->partition, map, key, options->fence, call->moment.now);
+        change = fence_change (call->partition, map, key, options->fence, call->moment.now);
     if (change.left > LOCK_LEASE_MAX || ((options->given & OPT_px) && change.left == 0))
         call_malformed (call, "a lease must be between 1 and 3,600,000 ms");
-    else if (s_overfills_locks (call, &change))
-        call_refuse (call, ZGRID_TOOBIG,
-                     "too many locks and fenced keys for one partition; run `zgrid upgrade finish`");
     else if (call_change_lock (call, &change))
         call_answer (call, ZGRID_OK, value_nil (), 0);
 }

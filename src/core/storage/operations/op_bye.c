@@ -3,9 +3,9 @@
 #include "storage/writes/op_context.h"
 #include "monitoring/statistics/stats.h"
 
-//  The end of a session is recorded like any result, but with an ack that covers every request. Replicas of
-//  all releases understand that. An unknown session is not recorded, so BYE cannot fill the memory. With
-//  `release`, the request's own ack is recorded instead, and the session stays open.
+//  The end of a session is recorded like any result, but with an ack that covers every request. An unknown
+//  session is not recorded, so BYE cannot fill the memory. With `release`, the request's own ack is recorded
+//  instead, and the session stays open.
 void
 op_bye (op_context_t *call)
 {

@@ -53,16 +53,6 @@ s_begin (op_context_t *call, collection_op_t *op, bool writes)
     if (writes != (op->command->access != ACCESS_READS))
         return call_malformed (call, writes ? "this command only reads; send it with QUERY"
                                             : "this command writes; send it with UPDATE");
-    //  A gateway may learn of the new level first, and its transaction must not fail in part.
-    if (op->command->type == COLLECTION_STRING && !call->grouped
-        && storage_level (call->storage) < FEATURE_STRING_PATCHES)
-        return call_refuse_for (call, REFUSAL_NEEDS_STRING_COMMANDS);
-    if (op->command == &collection_commands[COLLECTION_LINSERTAT]
-        && storage_level (call->storage) < FEATURE_ELEMENT_CHANGES)
-        return call_malformed (call, "LINSERTAT needs format level 4; run `zgrid upgrade finish`");
-    if (op->command == &collection_commands[COLLECTION_UNPACK]
-        && head_list_flags (op->args[0]) & TREE_HAS_NOTES && !call_has_dead_reasons (call))
-        return false;
     if (call->options.given & OPT_queue && (!writes || op->command->type != COLLECTION_LIST))
         return call_malformed (call, "the option queue needs a command that changes a list, such as RPUSH");
     if (call->options.given & OPT_ifversion && call->options.ifversion != version) {
@@ -187,8 +177,7 @@ s_make_room (op_context_t *call, collection_op_t *op)
 static bool
 s_store (op_context_t *call, const collection_op_t *op, uint64_t *version_p)
 {
-    uint64_t deadline = queue_mark_apply (call, op,
-                                          call->options.given & OPT_queue && queue_mark_request (call));
+    uint64_t deadline = queue_mark_apply (call, op, call->options.given & OPT_queue);
     bool is_past;
     if (!call_deadline (call, deadline, &deadline, &is_past))
         return false;
@@ -381,13 +370,10 @@ call_export_collection (op_context_t *call, const meta_t *meta)
     storage->companions->draft.trace = &trace;
     if (pages_open (op.pages, op.key, &op.stored.value, COLLECTION_NONE))
         s_prefetch (op.pages);
-    trace.bytes_max = op.reply_max;
+    trace.bytes_max = op.reply_max + S_LIST_SLACK;
     trace.is_incomplete = false;
-    if (storage_level (storage) >= FEATURE_NODE_PAGES) {
-        trace.page_bytes = sooner (S_PAGE_BYTES, storage->config.value_max / 4 + 1);
-        trace.bytes_max += S_LIST_SLACK;
-        draft_trace_subtrees (&storage->companions->draft);
-    }
+    trace.page_bytes = sooner (S_PAGE_BYTES, storage->config.value_max / 4 + 1);
+    draft_trace_subtrees (&storage->companions->draft);
     op.omits_elements = op.pages->source.is_rehearsal = true;
     s_trace_wanted (call, &op);
     buf_reset (tree);

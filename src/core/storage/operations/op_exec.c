@@ -230,10 +230,6 @@ s_check_record (op_context_t *call, const request_t *request)
         return s_refuse (call, ZGRID_MALFORMED, "EXEC may contain only single-key operations on entries");
     if (!request->has_key)
         return s_refuse (call, ZGRID_MALFORMED, "the key is missing");
-    if (op_has_trait (request->op, TRAIT_COLLECTION) && storage_level (call->storage) < COLLECTION_LEVEL) {
-        call->storage->stats->badop++;
-        return call_refuse_for (call, REFUSAL_NEEDS_COLLECTIONS);
-    }
     if (request->value.kind == VALUE_ATTACHED)
         return s_refuse (call, ZGRID_MALFORMED, "values inside EXEC cannot be attachments");
     if (!s_decode_options (request, &call->options, &why))
@@ -491,9 +487,8 @@ s_reply (const s_exec_t *self, const buf_t *replies, uint64_t result)
 {
     op_context_t *call = self->call;
     size_t size = S_REPLY_HEAD + (self->brief ? 0 : replies->size);
-    //  A retry needs the popped elements. At older levels, the request runs without keeping them.
-    if (call->keeps_result && call->has_session && !call_can_log_result (call, size)
-        && storage_level (call->storage) >= FEATURE_ACCEPTED_SIZES)
+    //  A retry needs the popped elements.
+    if (call->keeps_result && call->has_session && !call_can_log_result (call, size))
         call_too_big (call, "a reply", size, "the limit for changes and replies together", VALUE_CEILING);
     else if (!buf_reserve (call->out, size)) {
         call->out->failed = false;

@@ -4,7 +4,6 @@
 
 #include "base/fault_rules.h"
 #include "data/collections/owned_rows.h"
-#include "protocol/feature.h"
 #include "storage/limits/request_limits.h"
 #include "storage/limits/storage_limits.h"
 #include "storage/limits/storage_maps.h"
@@ -26,15 +25,9 @@
 //  Arguments. Each function returns false after replying.
 
 static bool
-s_is_supported (op_context_t *call)
+s_check_map (op_context_t *call)
 {
     bytes_t map = call->request->map;
-    if (storage_level (call->storage) < FEATURE_KEPT_ENTRIES)
-        return call_refuse (call, ZGRID_BADOP,
-                            "kept entries need release 0.6 and format level 6; run `zgrid upgrade finish`");
-    if (call->options.given & OPT_nx && storage_level (call->storage) < FEATURE_KEEP_IF_FREE)
-        return call_refuse (call, ZGRID_BADOP,
-                            "KEEP with nx needs release 0.7 and format level 7; run `zgrid upgrade finish`");
     if (map.size > KEEP_MAP_NAME_MAX)
         return call_too_big (call, "map name", map.size, "the limit for kept entries", KEEP_MAP_NAME_MAX);
     return !bytes_is (map, WIRE_INTENT_MAP) || call_malformed (call, "this map is internal");
@@ -139,7 +132,7 @@ s_find_token (const op_context_t *call, const lock_t *record)
 bool
 keep_identify (op_context_t *call, keeper_t *keeper)
 {
-    if (!s_is_supported (call) || !s_read_ttl (call, &keeper->ttl))
+    if (!s_check_map (call) || !s_read_ttl (call, &keeper->ttl))
         return false;
     const lock_t *record = s_find_record (call);
     s_list_if_overwritten (call, record);
@@ -308,7 +301,7 @@ keep_store_record (op_context_t *call, const keeper_t *keeper, uint64_t version)
                              .token = keeper->token,
                              .lease = keeper->ttl,
                              .holder = holders_identify (call, &room) };
-    if (call->options.given & OPT_instance && storage_level (call->storage) >= FEATURE_KEPT_INSTANCES)
+    if (call->options.given & OPT_instance)
         change.number = call->options.instance;
     change.holder.renewed = 0; // Only the primary knows about renewals
     if (record && record->token == keeper->token && holder_is_known (&change.holder))
@@ -355,7 +348,7 @@ static lock_t *
 s_find_own (op_context_t *call)
 {
     uint64_t token = 0;
-    if (!s_is_supported (call) || !s_read_token (call, &token))
+    if (!s_check_map (call) || !s_read_token (call, &token))
         return NULL;
     lock_t *record = s_find_record (call);
     return s_require_entry (call, record, token) ? record : NULL;
@@ -371,7 +364,7 @@ s_names_any_owner (const op_context_t *call)
 static void
 s_answer_whether_kept (op_context_t *call)
 {
-    if (s_is_supported (call))
+    if (s_check_map (call))
         call_answer (call, s_is_kept (call, s_find_record (call)) ? ZGRID_OK : ZGRID_NOTFOUND, value_nil (),
                      0);
 }
@@ -396,7 +389,7 @@ op_renew (op_context_t *call)
 static void
 s_unkeep_any (op_context_t *call)
 {
-    if (!s_is_supported (call))
+    if (!s_check_map (call))
         return;
     call->frees = true;
     call->command = OP_DEL;

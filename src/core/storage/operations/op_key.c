@@ -5,7 +5,6 @@
 #include "storage/writes/collection_call.h"
 #include "storage/writes/load_ticket.h"
 #include "storage/writes/string_write.h"
-#include "protocol/feature.h"
 #include "storage/limits/request_limits.h"
 #include "storage/limits/storage_maps.h"
 #include "storage/queues/queue_mark.h"
@@ -138,8 +137,7 @@ static void
 s_add_clock (const op_context_t *call, meta_t *meta)
 {
     const storage_t *storage = call->storage;
-    if (storage->cluster.alone || !storage->config.scripts.clock
-        || storage_level (storage) < FEATURE_READ_CLOCK)
+    if (storage->cluster.alone || !storage->config.scripts.clock)
         return;
     meta->given |= META_clock;
     meta->clock = script_clock_take (storage->config.scripts.clock, call->moment, 0);
@@ -159,7 +157,7 @@ s_answer_miss (op_context_t *call)
     wire_reply (call->out, call->request->id, ZGRID_NOTFOUND, value_nil (), s_missing_version (call), &meta);
 }
 
-//  A gateway's copy needs the exact expiry time. Members agree on the time only from FEATURE_READ_LIMITS on.
+//  A gateway's copy needs the exact expiry time.
 static void
 s_describe_for_copy (const op_context_t *call, meta_t *meta)
 {
@@ -168,7 +166,7 @@ s_describe_for_copy (const op_context_t *call, meta_t *meta)
         meta->given |= META_at;
         meta->ttl = TTL_PENDING;
         meta->at = call->moment.wall + (call_final_deadline (call) - call->moment.now);
-    } else if (meta->ttl >= 0 && storage_level (call->storage) >= FEATURE_READ_LIMITS) {
+    } else if (meta->ttl >= 0) {
         meta->given |= META_at;
         meta->at = call->moment.wall + (uint64_t) meta->ttl;
     }

@@ -1,6 +1,5 @@
 //  op_lock: LOCK, TRYLOCK, UNLOCK, LEASE, REVOKE, HELD, and the option fence (doc/dev/replication.md 10).
 //  SPDX-License-Identifier: MPL-2.0
-#include "protocol/feature.h"
 #include "storage/limits/metadata_memory.h"
 #include "storage/limits/storage_limits.h"
 #include "storage/commit/fence_expiry.h"
@@ -130,11 +129,6 @@ static bool
 s_admit_name (op_context_t *call, metadata_kind_t kind, bytes_t map, bytes_t key)
 {
     storage_t *self = call->storage;
-    const locks_t *locks = &call->partition->locks;
-    if (storage_level (self) < FEATURE_MANY_FENCES
-        && (locks->names.count >= LOCKS_LEVEL_4_NAMES || locks->bytes >= LOCKS_LEVEL_4_BYTES)
-        && !locks_find (locks, map, key))
-        return s_busy (call, "the partition has too many locks and fenced keys; run `zgrid upgrade finish`");
     if (metadata_admit_name (self, limits_bytes_left (self), kind, lock_bytes (map, key), call->moment.now)
         || election_reserve_admit (call))
         return true;
@@ -377,11 +371,6 @@ void
 op_revoke (op_context_t *call)
 {
     lock_t *lock;
-    if (storage_level (call->storage) < FEATURE_HOLDERS) {
-        call_refuse (call, ZGRID_BADOP,
-                     "revoking a lock needs release 0.7 and format level 7; run `zgrid upgrade finish`");
-        return;
-    }
     if (!s_find (call, &lock))
         return;
     if (!lock || !lock->token) {
@@ -442,13 +431,8 @@ call_check_holder (op_context_t *call)
     lock_t *lock;
     if (!s_token (call, &token) || !s_find (call, &lock))
         return false;
-    if (lock && lock->token == token)
+    if ((lock && lock->token == token) || s_is_kept_with (call, token))
         return true;
-    if (s_is_kept_with (call, token))
-        return storage_level (call->storage) >= FEATURE_KEPT_FENCES
-               || call_refuse (call, ZGRID_BADOP,
-                               "fencing with a kept entry needs release 0.7 and format level 7; run `zgrid "
-                               "upgrade finish`");
     call->storage->stats->lock_fenced++;
     return call_refuse (call, ZGRID_FENCED,
                         "the lock or kept entry is no longer held with this token; acquire it again");
@@ -501,7 +485,7 @@ call_fence_key (op_context_t *call, bytes_t map, bytes_t key)
                           map, key))
         return false;
     //  An own log entry: a fence that was seen stays, even if the write fails
-    lock_change_t change = fence_change (call->storage, part, map, key, fence, call->moment.now);
+    lock_change_t change = fence_change (part, map, key, fence, call->moment.now);
     if (!replica_lock_log (call->storage, part, &change, call->moment.now))
         return s_busy (call, "the partition's replicas are lagging, or memory is low");
     call->before = call->saw = part->sequence;

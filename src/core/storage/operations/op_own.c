@@ -3,7 +3,6 @@
 #include "base/fault_rules.h"
 #include "data/collections/owned_rows.h"
 #include "monitoring/statistics/stats.h"
-#include "protocol/feature.h"
 #include "storage/commit/intents.h"
 #include "storage/commit/write_set.h"
 #include "storage/limits/request_limits.h"
@@ -134,11 +133,6 @@ op_own (op_context_t *call)
 {
     keeper_t keeper;
     owned_rows_t rows;
-    if (storage_level (call->storage) < FEATURE_OWNED_TABLES) {
-        call_refuse (call, ZGRID_BADOP,
-                     "owned tables need release 0.7 and format level 7; run `zgrid upgrade finish`");
-        return;
-    }
     if (!s_read_request (call, &rows) || !keep_identify (call, &keeper)
         || !s_check_step (call, &keeper, rows.step) || !s_may_write (call, &keeper)
         || !s_check_sizes (call, &rows))

@@ -577,9 +577,6 @@ s_check_request (op_context_t *call, watch_poll_t *request)
         return call_malformed (call, "POLL is internal; send CHANGES to a public endpoint instead");
     if (!request->sweep && request->filter.key.size > KEY_CEILING)
         return call_too_big (call, "key", request->filter.key.size, "limits.key_max", KEY_CEILING);
-    if (storage_level (call->storage) < HISTORY_LEVEL)
-        return call_refuse (call, ZGRID_UNAVAILABLE,
-                            "watches need format level 3; run `zgrid upgrade finish`");
     const view_t *view = call->storage->cluster.view;
     if (view && !request->sweep && view_map (view, call->request->map)->mode == MAP_AP)
         return call_refuse (call, ZGRID_NOT_IN_AP_MODE, "a map in AP mode cannot be watched");

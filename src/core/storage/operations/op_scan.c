@@ -1,6 +1,5 @@
 //  op_scan: operations on a map's partitions: SCAN, SIZE, DESTROY.
 //  SPDX-License-Identifier: MPL-2.0
-#include "protocol/feature.h"
 #include "storage/writes/load_ticket.h"
 #include "storage/feeds/archive.h"
 #include "storage/feeds/replica_feed.h"
@@ -127,7 +126,7 @@ s_list_owners (op_context_t *call, buf_t *records)
 {
     const timer_heap_t *lapses = &call->partition->locks.lapses;
     size_t room = 0;
-    for (uint32_t at = 0; storage_level (call->storage) >= FEATURE_FLUSH_LAPSES && at < lapses->count; at++) {
+    for (uint32_t at = 0; at < lapses->count; at++) {
         const lock_t *record = lock_timer_lock (lapses->timers[at]);
         if (bytes_equal (bytes_after (lock_map (record), 1), call->request->map)
             && kept_find_entry (call->storage, call->partition, record)) {

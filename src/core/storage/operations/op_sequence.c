@@ -1,7 +1,6 @@
 //  op_sequence: SEQUENCE, which orders the messages of a commit after those of earlier commits on a key
 //  (replication 24).
 //  SPDX-License-Identifier: MPL-2.0
-#include "protocol/feature.h"
 #include "storage/commit/write_set.h"
 #include "operations.h"
 
@@ -34,8 +33,7 @@ op_sequence (op_context_t *call)
                               .key = bytes_of (&hash, sizeof hash),
                               .value = request->value.bytes };
     //  The log only carries the order through a failover, which is no reason to refuse a commit.
-    bool may_log = storage_level (storage) >= FEATURE_MESSAGE_ORDER && !call_is_halted (call);
-    if (may_log && !call_log_change (call, &change))
+    if (!call_is_halted (call) && !call_log_change (call, &change))
         return;
     uint32_t count = last_publications_find (&storage->publications, hash, call->moment.now, found);
     write_set_record_change (storage, call->partition, &change, call->partition->sequence, call->moment.now);

@@ -4,7 +4,6 @@
 
 #include "base/text/utf8.h"
 #include "storage/writes/collection_call.h"
-#include "protocol/feature.h"
 #include "storage/limits/storage_limits.h"
 #include "storage/gate/gate.h"
 #include "storage/commit/write_set.h"
@@ -41,7 +40,7 @@ dead_letter_parse_release (op_context_t *call, value_t *value, bytes_t *reason)
         return call_malformed (call,
                                "the value must be a receipt, or an array of a receipt and a UTF-8 reason");
     *value = value_bytes (receipt);
-    return call_has_dead_reasons (call);
+    return true;
 }
 
 bytes_t
@@ -56,8 +55,7 @@ dead_letter_default_reason (const op_context_t *call)
 bool
 dead_letter_may_keep (const op_context_t *call, bytes_t reason)
 {
-    return storage_level (call->storage) >= FEATURE_DEAD_REASONS
-           && storage_bytes_fit_reserve (call->storage, call->map, reason.size, RESERVE_HALF);
+    return storage_bytes_fit_reserve (call->storage, call->map, reason.size, RESERVE_HALF);
 }
 
 static uint32_t
@@ -148,7 +146,7 @@ op_requeue (op_context_t *call)
         call_malformed (call, "REQUEUE takes no value, and cannot be part of a transaction");
         return;
     }
-    if (!call_has_dead_reasons (call) || !s_check_type (call) || !call_has_collections (call)
+    if (!s_check_type (call) || !call_has_collections (call)
         || !job_related_request (call, queue, QUEUE_DEAD, &dead) || !gate_turn_to (call, &dead))
         return;
     call->saw = call->partition->sequence;

@@ -16,7 +16,7 @@ dead_letter_parse_release (op_context_t *call, value_t *value, bytes_t *reason);
 //  The reason for a job that is released without one. The call must be at its lease.
 bytes_t
 dead_letter_default_reason (const op_context_t *call);
-//  True if the format level and the memory limits allow storing the reason. A job can always die without it.
+//  True if the memory limits allow storing the reason. A job can always die without it.
 bool
 dead_letter_may_keep (const op_context_t *call, bytes_t reason);
 

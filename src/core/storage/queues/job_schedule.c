@@ -3,31 +3,12 @@
 #include "job_schedule.h"
 
 #include "storage/writes/collection_call.h"
-#include "protocol/feature.h"
 #include "data/collections/job_list.h"
 #include "storage/companions/companions.h"
 #include "storage/commit/replicated_log.h"
 #include "protocol/size_ceilings.h"
 #include "queue_mark.h"
 #include "queues_impl.h"
-
-bool
-call_has_jobs (op_context_t *call)
-{
-    return storage_level (call->storage) >= FEATURE_JOBS
-           || call_refuse (
-               call, ZGRID_BADOP,
-               "delays and attempt limits need release 0.4 on all members; then run `zgrid upgrade finish`");
-}
-
-bool
-call_has_dead_reasons (op_context_t *call)
-{
-    return storage_level (call->storage) >= FEATURE_DEAD_REASONS
-           || call_refuse (call, ZGRID_BADOP,
-                           "failure reasons and requeueing need release 0.5 on all members; "
-                           "then run `zgrid upgrade finish`");
-}
 
 bool
 job_related_request (op_context_t *call, const request_t *queue, const char *suffix, request_t *related)
@@ -50,7 +31,7 @@ job_schedule_request (op_context_t *call, const request_t *queue, request_t *sch
 {
     if (queue_key_of_schedule (queue->key).size != queue->key.size) // The two would not share a lock
         return call_malformed (call, "a queue whose name ends with " QUEUE_SCHEDULE " cannot have delays");
-    return job_related_request (call, queue, QUEUE_SCHEDULE, schedule) && call_has_jobs (call)
+    return job_related_request (call, queue, QUEUE_SCHEDULE, schedule)
            && (call->options.delay <= WIRE_TTL_MAX
                || call_refuse (call, ZGRID_TOOBIG, "the delay is longer than 100 years"));
 }
@@ -59,8 +40,7 @@ uint64_t
 job_schedule_wait (storage_t *storage, partition_t *part, bytes_t map, bytes_t queue, uint64_t wall)
 {
     const store_t *store = map_find_store (storage, part, map);
-    if (!store || storage_level (storage) < FEATURE_JOBS
-        || !queue_key_with (queue, QUEUE_SCHEDULE, &storage->queues->related_key)
+    if (!store || !queue_key_with (queue, QUEUE_SCHEDULE, &storage->queues->related_key)
         || storage->queues->related_key.failed)
         return UINT64_MAX;
     bytes_t key = buf_bytes (&storage->queues->related_key);

@@ -10,14 +10,6 @@
 #include "data/collections/job_list.h"
 #include "protocol/queue_keys.h"
 
-//  Checks that the cluster has FEATURE_JOBS.
-bool
-call_has_jobs (op_context_t *call);
-
-//  Checks that the cluster has FEATURE_DEAD_REASONS.
-bool
-call_has_dead_reasons (op_context_t *call);
-
 //  Makes a request for the key with that suffix (protocol/queue_keys.h). It is valid until the next one is
 //  made.
 bool

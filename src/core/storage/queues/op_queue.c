@@ -128,7 +128,7 @@ s_read_attempts (op_context_t *call, job_lease_t *lease, bool is_native)
     if (!is_native || call->options.attempts == 0 || call->options.attempts > JOB_ATTEMPTS_MAX)
         return call_malformed (call, "the option attempts needs a list, and a number from 1 to 65,535");
     lease->max_attempts = (uint16_t) call->options.attempts;
-    return call_has_jobs (call) && job_related_request (call, call->request, QUEUE_DEAD, &dead);
+    return job_related_request (call, call->request, QUEUE_DEAD, &dead);
 }
 
 //  A batch is cut short so that it can always return in one log entry. Returns false after replying.
@@ -137,10 +137,6 @@ s_pop (op_context_t *call, collection_op_t *op, job_lease_t *lease)
 {
     uint64_t limit = call->storage->config.value_max;
     uint64_t count = call->options.given & OPT_count ? sooner (call->options.count, WIRE_TAKE_MAX) : 1;
-    if (count > 1 && storage_level (call->storage) < FEATURE_TICKETS) {
-        call_malformed (call, "taking several elements needs format level 4");
-        return false;
-    }
     for (count = sooner (count, limit / 2 / S_RETURN_BYTES); count > 1; count /= 2) {
         char digits[24];
         const bytes_t argument = bytes_of (digits,
@@ -179,7 +175,7 @@ op_take (op_context_t *call)
         || !s_read_attempts (call, &lease, is_native) || (is_native && !s_promote (call))
         || !dead_letter_read_reason (call, &lease, reason) || !s_pop (call, &op, &lease))
         return;
-    lease.is_queue = (is_native && queue_mark_request (call)) || entry_is_queue (call->place.entry);
+    lease.is_queue = is_native || entry_is_queue (call->place.entry);
     if (op.changed && s_read_popped (&op, &lease)) {
         s_take (call, &op, &lease, deadline);
         write_set_end (call);
@@ -240,7 +236,7 @@ s_plan_return (op_context_t *call, const request_t *queue, const job_lease_t *le
     unsigned attempts = job_attempts (lease->tag) + counts;
     plan->op.command = &job_commands[is_front ? JOB_RETURN_FRONT : JOB_RETURN_BACK];
     plan->event = is_front ? COLLECTION_LPUSH : COLLECTION_RPUSH;
-    if (lease->is_queue && storage_level (call->storage) >= FEATURE_JOBS)
+    if (lease->is_queue)
         plan->op.tag = job_tag (attempts, job_order (lease->tag) ? lease->tag : job_order_of_version (taken));
     plan->op.version = call->partition->sequence + 1;
     if (counts && lease->max_attempts && attempts >= lease->max_attempts)

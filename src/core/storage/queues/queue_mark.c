@@ -17,49 +17,6 @@
 #define S_TTL_DRIFT_MS 60000 // How much a TTL may have grown through replication, restarts and clock changes
 
 //  ------------------------------------------------------------------------------------------------
-//  The warning for clusters that cannot store the mark yet
-
-static bool
-s_has_cache_settings (const storage_t *storage, bytes_t map)
-{
-    const map_settings_t *settings = view_map (storage->cluster.view, map);
-    unsigned policy = settings->policy == MAP_POLICY_NODE ? limits_policy (storage) : settings->policy;
-    bool is_limited = settings->max_entries || settings->max_bytes || storage->config.memory_limit
-                      || storage->config.entries_limit;
-    return settings->ttl || settings->idle || (policy != MAP_POLICY_NONE && is_limited);
-}
-
-static const alarm_t *
-s_alarm (const storage_t *storage)
-{
-    return &storage->alarms.list[FINDING_QUEUE_IN_CACHE - ALARM_FIRST];
-}
-
-bool
-queue_mark_request (op_context_t *call)
-{
-    storage_t *storage = call->storage;
-    if (storage_level (storage) >= FEATURE_QUEUE_MARK)
-        return true;
-    if (!s_alarm (storage)->stands && s_has_cache_settings (storage, call->request->map)) {
-        alarms_raise (&storage->alarms, FINDING_QUEUE_IN_CACHE, 0, FEATURE_QUEUE_MARK, call->request->map,
-                      call->moment.now);
-        alarms_stand (&storage->alarms, FINDING_QUEUE_IN_CACHE, true);
-    }
-    return false;
-}
-
-void
-queue_mark_review_alarm (storage_t *storage)
-{
-    const alarm_t *alarm = s_alarm (storage);
-    if (alarm->stands)
-        alarms_stand (&storage->alarms, FINDING_QUEUE_IN_CACHE,
-                      storage_level (storage) < FEATURE_QUEUE_MARK
-                          && s_has_cache_settings (storage, bytes_str (alarm->map)));
-}
-
-//  ------------------------------------------------------------------------------------------------
 //  Placeholders
 
 static const entry_t *
@@ -132,8 +89,8 @@ s_sample_job_size (pages_t *pages, uint32_t before)
         pages_set (pages, HEAD_JOB_SIZE, &size, sizeof size);
 }
 
-//  Older format levels and scripts set neither flag. Such a TTL counts as explicit if the map's default is
-//  too short to explain it.
+//  A list from a script or from an old file can have neither flag. Its TTL then counts as explicit if the
+//  map's default is too short to explain it.
 static bool
 s_has_explicit_ttl (const op_context_t *call)
 {
@@ -154,7 +111,7 @@ queue_mark_apply (op_context_t *call, const collection_op_t *op, bool marks)
     pages_t *pages = op->pages;
     uint64_t deadline = call_kept_deadline (call);
     if (!op->changed || op->emptied || pages_type (pages) != COLLECTION_LIST
-        || call->storage->sandbox.read_node || storage_level (call->storage) < FEATURE_QUEUE_MARK)
+        || call->storage->sandbox.read_node)
         return deadline;
     if (!(marks || pages_head (pages)[HEAD_FLAGS] & HEAD_QUEUE || (!entry && s_has_placeholder (call)))) {
         if (call->request->op == OP_UPDATE && call->options.given & OPT_TTLS)
@@ -176,7 +133,7 @@ queue_mark_explicit_ttl (op_context_t *call, collection_op_t *op)
     entry_t *entry = call->place.entry;
     if (!entry_is_collection (entry) || head_type (entry_value (entry)) != COLLECTION_LIST
         || head_list_flags (entry_value (entry)) & (HEAD_QUEUE | HEAD_EXPLICIT_TTL)
-        || storage->sandbox.read_node || storage_level (storage) < FEATURE_QUEUE_MARK)
+        || storage->sandbox.read_node)
         return false;
     page_view_t head = draft_view (entry);
     *op = (collection_op_t) { .pages = &storage->companions->draft.pages, .changed = true };

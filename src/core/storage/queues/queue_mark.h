@@ -9,14 +9,6 @@
 
 #include "storage/writes/op_context.h"
 
-//  True if the call may turn its list into a queue. Below FEATURE_QUEUE_MARK it may not, and this raises an
-//  alarm if the map has cache settings.
-bool
-queue_mark_request (op_context_t *call);
-//  Ends that alarm once its cause is gone.
-void
-queue_mark_review_alarm (storage_t *storage);
-
 //  To be called between running a command and committing it. Marks the list if `marks` is set or the key has
 //  a placeholder, and returns the deadline with which the collection must be stored.
 uint64_t

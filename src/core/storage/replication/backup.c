@@ -19,7 +19,6 @@
 //  accept while it is UNUSABLE or UNVERIFIED. s_state derives these states, so a new epoch resets them.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/invariant.h"
-#include "protocol/feature.h"
 #include "storage/commit/prepared_log.h"
 #include "storage/maps/accepted_sizes.h"
 #include "monitoring/statistics/stats.h"
@@ -300,10 +299,10 @@ replica_send_ack (storage_t *self, partition_t *part)
         kept = sooner (kept, part->commit);
         bytes = 0;
     }
-    bool has_gap = part->following->has_gap && self->cluster.view->level >= FEATURE_GAP_REPORTS;
     if (!replica_reply (self, part,
                         PEER_MESSAGE (REPL_ACK, .snapshot = replica_learn_id (part), .last = kept,
-                                      .bytes = bytes, .commit = part->commit, .has_gap = has_gap, .gap = 1)))
+                                      .bytes = bytes, .commit = part->commit,
+                                      .has_gap = part->following->has_gap, .gap = 1)))
         return;
     part->following->ack_due = false;
     part->following->acked_at = self->cluster.now;

@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "contents_check.h"
 
-#include "protocol/feature.h"
 #include "protocol/companion_name.h"
 #include "storage/maps/map.h"
 #include "diverged.h"
@@ -210,8 +209,7 @@ static bool
 s_is_possible (const storage_t *self, const partition_t *part)
 {
     uint64_t last = part->recovery->left.last;
-    return self->cluster.view->level >= FEATURE_CONTENTS_CHECK && last
-           && !replica_precedes_restore (self, last) && !LEFT_OUT (contents_saved);
+    return last && !replica_precedes_restore (self, last) && !LEFT_OUT (contents_saved);
 }
 
 static bool

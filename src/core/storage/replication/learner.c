@@ -349,7 +349,7 @@ replica_learn_begin (storage_t *self, partition_t *part, const snap_begin_msg_t 
     if (receiver)
         replica_reply (self, part,
                        PEER_MESSAGE (SNAP_BEGIN_ACK, .snapshot = begin->snapshot, .credit = s_credit (self),
-                                     .has_next = begin->first != 0, .next = receiver->from,
+                                     .has_next = true, .next = receiver->from,
                                      .since = receiver->ranges.since, .ranges = receiver->wanted));
 }
 

@@ -95,8 +95,7 @@ s_measure (const storage_t *self, const outbox_t *outbox)
 static link_t *
 s_doubt (storage_t *self, node_id_t node, uint32_t actor)
 {
-    const view_t *view = self->cluster.view;
-    const member_t *member = view->level >= VIEW_LEVEL_QUARANTINE ? view_member (view, node) : NULL;
+    const member_t *member = view_member (self->cluster.view, node);
     outbox_t *outbox = s_is_peer (self, member) && actor < member->actors
                            ? link_monitor_outbox (self, node, actor)
                            : NULL;

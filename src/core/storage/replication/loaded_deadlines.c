@@ -3,7 +3,6 @@
 #include "loaded_deadlines.h"
 
 #include "storage/feeds/range_sums.h"
-#include "protocol/feature.h"
 #include "storage/maps/map.h"
 
 static void
@@ -51,8 +50,7 @@ void
 loaded_deadlines_describe (const storage_t *self, const partition_t *part, log_end_msg_t *own)
 {
     uint64_t latest = part->recovery->latest_deadline, now = self->cluster.now;
-    own->has_longest_ttl = replica_is_unchecked (part) && self->cluster.view->level >= FEATURE_LONGEST_TTL
-                           && !LEFT_OUT (deadlines_longest);
+    own->has_longest_ttl = replica_is_unchecked (part) && !LEFT_OUT (deadlines_longest);
     own->longest_ttl = latest > now ? latest - now : 0;
 }
 
@@ -76,12 +74,11 @@ loaded_deadlines_defer (const partition_t *part, const log_end_msg_t *own, const
            && !LEFT_OUT (deadlines_primary);
 }
 
-//  Below format level 5, a backup cannot tell whether its primary has restarted too.
 bool
-loaded_deadlines_need_resync (const storage_t *self, const partition_t *part)
+loaded_deadlines_need_resync (const partition_t *part)
 {
     bool confirmed = part->recovery->check.rival.id == part->primary_id
                      && part->recovery->check.rival.same_deadlines;
     return replica_is_unchecked (part) && part->recovery->has_deadlines && !confirmed
-           && self->cluster.view->level >= FEATURE_HISTORY_CHECK && !LEFT_OUT (deadlines_backup);
+           && !LEFT_OUT (deadlines_backup);
 }

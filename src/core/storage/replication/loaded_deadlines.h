@@ -32,6 +32,6 @@ loaded_deadlines_defer (const partition_t *part, const log_end_msg_t *own, const
 
 //  True if a backup must leave the in-sync set instead of following its primary.
 bool
-loaded_deadlines_need_resync (const storage_t *self, const partition_t *part);
+loaded_deadlines_need_resync (const partition_t *part);
 
 #endif

@@ -22,15 +22,8 @@
 #include "log_check.h"
 
 #include "storage/feeds/range_sums.h"
-#include "protocol/feature.h"
 #include "former_replicas.h"
 #include "loaded_deadlines.h"
-
-static bool
-s_has_compare_messages (const storage_t *self)
-{
-    return self->cluster.view->level >= FEATURE_HISTORY_CHECK;
-}
 
 //  ------------------------------------------------------------------------------------------------
 //  Transitions
@@ -173,10 +166,9 @@ s_has_checked_backup (const partition_t *part)
 //  If all replicas come from disk, clients may know numbers beyond their logs, so the row must be sealed for
 //  a jump (replication 22, rule 8). A lone primary needs no seal, because it jumps as it takes its role.
 static bool
-s_must_seal (const storage_t *self, const partition_t *part, const part_t *row)
+s_must_seal (const partition_t *part, const part_t *row)
 {
-    return self->cluster.view->level >= FEATURE_JOINT_JUMP && row->reps_count > 1 && !row->sealed
-           && !s_has_checked_backup (part) && !LEFT_OUT (jump_together);
+    return row->reps_count > 1 && !row->sealed && !s_has_checked_backup (part) && !LEFT_OUT (jump_together);
 }
 
 //  If replicas are missing, one of them may have more of this log. The view must then record where it ends,
@@ -187,8 +179,8 @@ s_must_record_fork (const storage_t *self, const partition_t *part, const part_t
     const part_fork_t *fork = &row->forks[0];
     if (forks_are_open (row->forks))
         return true;
-    if (!s_has_compare_messages (self) || row->reps_count >= self->cluster.view->copies
-        || s_has_checked_backup (part) || LEFT_OUT (fork_recorded))
+    if (row->reps_count >= self->cluster.view->copies || s_has_checked_backup (part)
+        || LEFT_OUT (fork_recorded))
         return false;
     //  The view has already recorded the fork that this candidate asked for.
     if (part->recovery->check.fork_epoch && fork->epoch > part->recovery->check.fork_epoch
@@ -231,35 +223,12 @@ log_check_defers (storage_t *self, partition_t *part, const part_t *row)
 //  ------------------------------------------------------------------------------------------------
 //  The candidate's questions
 
-//  Older formats have only NEW_EPOCH, whose answer shows whether a backup has committed more than this log.
 static void
 s_ask (storage_t *self, partition_t *part, copy_t *copy, uint64_t now)
 {
-    peer_message_t *question = s_has_compare_messages (self)
-                                   ? PEER_MESSAGE (COMPARE, .end = s_own_end (self, part))
-                                   : PEER_MESSAGE (NEW_EPOCH, .tenure = part->epoch,
-                                                   .tenure_start = part->sequence, .commit = part->commit);
-    if (replica_post (self, part, copy->id, copy->actor, question))
+    if (replica_post (self, part, copy->id, copy->actor,
+                      PEER_MESSAGE (COMPARE, .end = s_own_end (self, part))))
         copy->sent_at = now;
-}
-
-//  Takes the end of a backup's log from its answer. Returns false if the message is no answer to s_ask.
-static bool
-s_read_answer (const storage_t *self, const partition_t *part, const peer_message_t *message,
-               log_end_msg_t *end)
-{
-    if (message->type == PEER_COMPARE_ACK) {
-        *end = message->compare.end;
-        return true;
-    }
-    if (s_has_compare_messages (self))
-        return false;
-    if (message->type == PEER_NEW_EPOCH_ACK) {
-        uint64_t last = message->new_epoch_ack.last;
-        end->last = end->commit = replica_is_jump (self, last, part->sequence) ? 0 : last;
-        return true;
-    }
-    return message->type == PEER_DECLINE;
 }
 
 void
@@ -271,8 +240,10 @@ log_check_on_answer (storage_t *self, partition_t *part, node_id_t from, const p
     copy_t *copy = primary_find_copy (part, from);
     if (copy) {
         copy->last_heard_at = self->cluster.now;
-        if (s_read_answer (self, part, message, &copy->end))
+        if (message->type == PEER_COMPARE_ACK) {
+            copy->end = message->compare.end;
             copy_handle (copy, FOLLOWER_TOLD_LOG_END);
+        }
     } else if (message->type == PEER_COMPARE_ACK)
         former_replicas_on_answer (self, part, from, &message->compare.end);
 }
@@ -418,7 +389,7 @@ s_next_step (const storage_t *self, const partition_t *part, const part_t *row, 
     //  Once it has asked a former replica to take over, only a new epoch shows whether that has happened.
     if (s_must_record_fork (self, part, row) || part->recovery->check.yield_epoch == part->epoch)
         return S_RECORD_FORK;
-    if (s_must_seal (self, part, row))
+    if (s_must_seal (part, row))
         return S_SEAL;
     return row->electable ? S_DROP_STANDBY : S_LEAD;
 }
@@ -473,7 +444,7 @@ log_check_on_compare (storage_t *self, partition_t *part, const log_end_msg_t *c
         return;
     log_end_msg_t own = s_own_end (self, part);
     replica_reply (self, part, PEER_MESSAGE (COMPARE_ACK, .end = own));
-    if (replica_follows_epoch (part)) // The question is late, or the format level has just risen
+    if (replica_follows_epoch (part)) // The question is late
         return;
     s_note_rival (self, part, part->primary_id, &own, candidate);
     //  If the voters' disks were rolled back, the new tenure can have a number that this disk already knows.
@@ -484,12 +455,12 @@ log_check_on_compare (storage_t *self, partition_t *part, const log_end_msg_t *c
 //  A backup normally trusts its entries up to the primary's commit index. But a disk that was rolled back can
 //  have entries there which a later primary has replaced.
 static bool
-s_has_unproven_entries (const storage_t *self, const partition_t *part, const new_epoch_msg_t *message)
+s_has_unproven_entries (const partition_t *part, const new_epoch_msg_t *message)
 {
     bool same_source = part->follower.tenure == message->tenure
                        || (part->recovery->check.rival.id == part->primary_id
                            && part->recovery->check.rival.same_tenure);
-    return replica_is_unchecked (part) && s_has_compare_messages (self) && !same_source
+    return replica_is_unchecked (part) && !same_source
            && part->commit < sooner (part->sequence, message->commit) && !LEFT_OUT (compare_tail);
 }
 
@@ -513,10 +484,8 @@ log_check_may_follow (storage_t *self, partition_t *part, const new_epoch_msg_t 
     if (behind)
         s_report_behind (self, part);
     if (ahead || behind || part->recovery->check.lineage != LINEAGE_SHARED
-        || s_has_unproven_entries (self, part, message) || loaded_deadlines_need_resync (self, part)) {
+        || s_has_unproven_entries (part, message) || loaded_deadlines_need_resync (part)) {
         replica_decline (self, part, ZGRID_MISMATCH);
-        if (ahead && !s_has_compare_messages (self)) // This is how an older candidate learns that it has lost
-            replica_reply (self, part, PEER_MESSAGE (NEW_EPOCH_ACK, .last = part->commit));
         return false;
     }
     //  A tenure from disk can be beyond the primary's if the voters' disks were rolled back.

@@ -22,10 +22,6 @@ static void
 s_check_primary (storage_t *self, partition_t *part, uint64_t now)
 {
     const numbering_t *numbering = &self->cluster.view->numbering;
-    uint64_t start = numbering_start (numbering, part->epoch);
-    if (!numbering->epoch && part->sequence > start)
-        alarms_check_limit (&self->alarms, part->sequence - start, UINT64_C (1) << NUMBERING_WIDE_BITS,
-                            "log numbers of an epoch; run `zgrid upgrade finish`", now);
     bool runs_out = part->sequence >= numbering_soft_limit (numbering, part->epoch)
                     || s_tokens_run_out (self, part, now);
     if (runs_out && !LEFT_OUT (range_extended))
@@ -40,9 +36,7 @@ s_check_limits (storage_t *self, uint64_t now)
     //  Versions keep working beyond this limit, and a warning can no longer prevent anything.
     if (next_jump < NUMBERING_EXACT_MAX)
         alarms_check_limit (&self->alarms, next_jump, NUMBERING_EXACT_MAX,
-                            numbering->epoch ? "versions that fit in a double; " S_REBUILD
-                                             : "versions that fit in a double; run `zgrid upgrade finish`",
-                            now);
+                            "versions that fit in a double; " S_REBUILD, now);
     alarms_check_limit (&self->alarms, self->stats->partition_epoch, LOCK_EPOCH_MAX, "epochs; " S_REBUILD,
                         now);
     alarms_check_limit (&self->alarms, self->stats->member_starts, S_STARTS_MAX,

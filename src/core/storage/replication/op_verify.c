@@ -1,6 +1,5 @@
 //  op_verify: VERIFY, which serves `zgrid verify` and `zgrid repair` (storage/replication/verifier.h).
 //  SPDX-License-Identifier: MPL-2.0
-#include "protocol/feature.h"
 #include "verifier_impl.h"
 
 #define S_COMPLETE 1000 // Progress is reported in thousandths
@@ -103,9 +102,6 @@ op_verify (op_context_t *call)
     int64_t age = 0;
     if (!keeps && (!call_number (value, &age) || age < 0))
         call_malformed (call, "VERIFY requires a number of milliseconds, or keep MEMBER");
-    else if (storage_level (call->storage) < FEATURE_VERIFY)
-        call_refuse (call, ZGRID_BADOP,
-                     "comparing replicas requires format level 5; run `zgrid upgrade finish`");
     else if (!call->storage->cluster.view)
         s_answer (call, &(s_status_t) { .state = "single" });
     else if (!verifier_prepare (call->storage, call->moment.now))

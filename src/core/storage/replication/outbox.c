@@ -1,6 +1,5 @@
 //  outbox: collects messages to other members' storage actors; see replica.h and peer.def.
 //  SPDX-License-Identifier: MPL-2.0
-#include "protocol/feature.h"
 #include "replica.h"
 
 #define S_BODY_MAX (512u << 10) // A larger message is sent before the turn ends
@@ -52,7 +51,7 @@ replica_send_request (storage_t *self, const partition_t *part, peer_type_t what
     request_msg_t request = { .partition = part->id,
                               .epoch = part->epoch,
                               .node = node,
-                              .has_log = self->cluster.view->level >= FEATURE_HISTORY_CHECK,
+                              .has_log = true,
                               .tenure = replica_log_tenure (part, self->config.member),
                               .commit = commit };
     if (what == PEER_FORK && part->role == ROLE_PRIMARY) { // After a forced quorum (log_jump.h)
@@ -65,6 +64,6 @@ replica_send_request (storage_t *self, const partition_t *part, peer_type_t what
 void
 replica_decline (storage_t *self, const partition_t *part, unsigned status)
 {
-    if (part->role == ROLE_BACKUP && self->cluster.view->level >= VIEW_LEVEL_QUARANTINE)
+    if (part->role == ROLE_BACKUP)
         replica_reply (self, part, PEER_MESSAGE (DECLINE, .status = status));
 }

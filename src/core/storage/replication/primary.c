@@ -12,7 +12,6 @@
 //
 //  A learner gets entries from the start of its snapshot on (snapshot_sender.c).
 //  SPDX-License-Identifier: MPL-2.0
-#include "protocol/feature.h"
 #include "replica.h"
 
 //  This leaves time for a quarantine, which is the better remedy if the backup's whole member is stuck.
@@ -260,9 +259,7 @@ s_tick_copy (storage_t *self, partition_t *part, copy_t *copy, uint64_t now)
         copy->progress_at = now;
     uint64_t timeout = resend + s_patience (part);
     bool is_late = behind && now - copy->sent_at >= timeout;
-    bool is_lost = self->cluster.view->level >= FEATURE_GAP_REPORTS
-                       ? behind && now - copy->resent_at >= timeout && s_is_gap_confirmed (self, copy)
-                       : is_late;
+    bool is_lost = behind && now - copy->resent_at >= timeout && s_is_gap_confirmed (self, copy);
     if (is_lost) {
         copy->sent = copy->ack;
         copy->part_sent = 0;
@@ -319,8 +316,7 @@ replica_check_backup (storage_t *self, partition_t *part, const copy_t *copy, ui
     //  If its own answers show that it cannot follow, the coordinator needs no second member's report.
     //  One that has stopped saying so may have recovered, while this member's own links have failed.
     bool is_outdated = copy->state == FOLLOWER_STRUGGLING && now - copy->declined_at > silence / 2;
-    bool is_proven = ((follower_state_has_declined (copy->state) && !is_outdated) || is_stalled)
-                     && self->cluster.view->level >= VIEW_LEVEL_QUARANTINE;
+    bool is_proven = (follower_state_has_declined (copy->state) && !is_outdated) || is_stalled;
     replica_request (self, part, is_proven ? PEER_DROP_REPLICA : PEER_RECONF, copy->id, now);
 }
 

@@ -68,7 +68,7 @@ replica_compare_ends (const storage_t *self, const log_end_msg_t *one, const log
 static inline uint64_t
 replica_suspect_silence (const storage_t *self)
 {
-    return self->cluster.view->level >= FEATURE_READ_LEASE ? self->config.silence / 4 : self->config.silence;
+    return self->config.silence / 4;
 }
 
 //  replica.c --------------------------------------------------

@@ -3,7 +3,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "storage/feeds/snapshot_reader.h"
-#include "protocol/feature.h"
 #include "storage/ap/ap.h"
 #include "cluster/health/disk_watch.h"
 #include "data/journal_files/journal_block.h"
@@ -151,7 +150,6 @@ storage_synced (storage_t *self, uint64_t batch, uint64_t now)
     memmove (unsynced->data, unsynced->data + done * sizeof item, unsynced->size);
 }
 
-//  Reasons must begin with "the disk", by which older members recognize REFUSAL_DISK.
 static const struct {
     const char *reason; // For clients
     const char *alarm;  // Completes the sentence of FINDING_DISK
@@ -286,7 +284,7 @@ storage_cut_next (storage_t *self, buf_t *out, uint64_t now)
                                    .what = JOURNAL_WHOLE,
                                    .number = reader->base,
                                    .tenure = (uint32_t) part->tenure };
-        if (self->config.member && self->cluster.view->level >= FEATURE_HISTORY_CHECK)
+        if (self->config.member)
             whole.count = (uint32_t) part->journal->tenure;
         journal_record_end (out, journal_record_begin (&whole, out));
         storage_cut_end (self);

@@ -53,16 +53,14 @@ storage_hand_over (storage_t *self, uint32_t partition, uint64_t epoch, node_id_
 }
 
 //  Durability 25: what this disk does not take the others have, and one of them can go on: at once if it has
-//  failed, which is final. Copies whose disks take nothing are silent. Coordinators of release 0.1 would not
-//  answer.
+//  failed, which is final. Copies whose disks take nothing are silent.
 static bool
 s_yields (const storage_t *self, const partition_t *part, uint64_t now)
 {
     uint64_t patience = self->logs.halt == HALT_FAILED ? 0 : REPLICA_FULL_DISK;
     if (self->logs.halt < HALT_FULL || part->primary.others_count == 0
         || part->primary.move.state != MIGRATION_NONE || now - self->replication->halted_at < patience
-        || now - part->leading->move_at < patience || self->cluster.view->level == 1
-        || !replica_lease (self, now))
+        || now - part->leading->move_at < patience || !replica_lease (self, now))
         return false;
     for (unsigned at = 0; at < part->primary.others_count; at++) {
         const copy_t *copy = &part->copies->others[at];

@@ -287,8 +287,6 @@ s_is_covered (const view_t *view, const part_t *row)
 static void
 s_set_aside (storage_t *self, partition_t *part, const part_t *row, bool brought, uint64_t now)
 {
-    bool usable = (self->config.member || self->cluster.view->level >= VIEW_LEVEL_QUARANTINE)
-                  && !LEFT_OUT (standby_kept);
     bool committed = (part->commit > part->recovery->learned || part->recovery->learned == 0)
                      && !part->recovery->has_newer_entries;
     bool is_head_start = brought && self->config.returns && committed;
@@ -308,7 +306,7 @@ s_set_aside (storage_t *self, partition_t *part, const part_t *row, bool brought
                           : self->replication->was_suspected && part->recovery->base != RESYNC_FROM_NOTHING;
     bool is_needed = may_return
                      || (!brought && self->logs.halt < HALT_FULL && !s_is_covered (self->cluster.view, row));
-    bool kept = brought ? self->config.returns : usable;
+    bool kept = brought ? self->config.returns : !LEFT_OUT (standby_kept);
     kept = kept && (is_needed || contents_check_keeps_surplus (self, part));
     kept = diverged_detect (self, part, row) || kept;
     replica_state_t leftover = part->role == ROLE_PRIMARY ? REPLICA_DEMOTED : REPLICA_LEFTOVER;
@@ -517,9 +515,7 @@ static void
 s_suspect (const storage_t *self, copy_t *copy)
 {
     uint64_t now = self->cluster.now, limit = replica_suspect_silence (self);
-    uint64_t chance = self->cluster.view->level >= FEATURE_READ_LEASE
-                          ? sooner (limit, self->config.resend + limit / 16)
-                          : limit;
+    uint64_t chance = sooner (limit, self->config.resend + limit / 16);
     if (now - copy->last_heard_at > limit - chance)
         copy->last_heard_at = now - (limit - chance);
 }
@@ -589,7 +585,7 @@ storage_set_view (storage_t *self, const view_t *view, uint64_t now)
                                            || me->generation != self->cluster.generation);
     self->cluster.generation = me ? me->generation : 0;
     self->cluster.restoring = copy->restoring;
-    replica_lock_check_timers (self); // The end of an upgrade or restore changes fence_clock_due
+    replica_lock_check_timers (self); // The end of a restore changes fence_clock_due
     if (copy->agreed.detection) {
         self->config.silence = copy->agreed.detection;
         self->config.slow_wait = copy->agreed.slow_wait;

@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "resync_base.h"
 
-#include "protocol/feature.h"
 #include "storage/commit/log_journal.h"
 #include "verifier.h"
 
@@ -85,13 +84,13 @@ s_base_in_memory (storage_t *self, partition_t *part, uint64_t now)
     return s_was_silent (self, now) ? RESYNC_FROM_LOG : RESYNC_FROM_ENTRIES;
 }
 
-//  Below format level 6, two histories can have the same log numbers after a recovery. With a data directory,
-//  the disk must stand at the same commit index as the tables, because it replays the resync after a restart.
+//  With a data directory, the disk must have the same commit index as the tables, because it replays the
+//  resync after a restart.
 void
 resync_base_on_leave (storage_t *self, partition_t *part, bool is_from_disk, uint64_t now)
 {
     resync_base_t base = RESYNC_FROM_NOTHING;
-    if (!is_from_disk && self->cluster.view->level >= FEATURE_JOINT_JUMP && !LEFT_OUT (resync_memory))
+    if (!is_from_disk && !LEFT_OUT (resync_memory))
         base = s_base_in_memory (self, part, now);
     if (base != RESYNC_FROM_NOTHING && self->config.member && !replica_write_all (self, part))
         base = RESYNC_FROM_NOTHING;
@@ -114,7 +113,7 @@ s_base (const partition_t *part)
 bool
 resync_base_needs_only_log (const partition_t *part, const snap_begin_msg_t *begin)
 {
-    return s_base (part) == RESYNC_FROM_LOG && begin->first && part->commit + 1 >= begin->first
+    return s_base (part) == RESYNC_FROM_LOG && part->commit + 1 >= begin->first
            && part->commit <= begin->base;
 }
 
@@ -122,6 +121,6 @@ resync_base_needs_only_log (const partition_t *part, const snap_begin_msg_t *beg
 bool
 resync_base_may_compare (const storage_t *self, const partition_t *part, const snap_begin_msg_t *begin)
 {
-    return begin->compares && s_base (part) != RESYNC_FROM_NOTHING && part->commit
-           && part->commit <= begin->base && !replica_precedes_restore (self, part->commit);
+    return s_base (part) != RESYNC_FROM_NOTHING && part->commit && part->commit <= begin->base
+           && !replica_precedes_restore (self, part->commit);
 }

@@ -8,7 +8,6 @@
 #include "storage/ap/ap_learner.h"
 #include "storage/ap/ap_verify.h"
 #include "storage/feeds/snapshot_reader.h"
-#include "protocol/feature.h"
 #include "replica.h"
 
 #define S_HEAD 128         // Upper bound for a message header
@@ -227,12 +226,6 @@ replica_snapshot_send (storage_t *self, partition_t *part, uint64_t now)
             break;
 }
 
-static bool
-s_can_probe (const storage_t *self)
-{
-    return storage_level (self) >= FEATURE_RESEND_PROBES && !LEFT_OUT (chunk_probe);
-}
-
 //  The probe takes the same way as the chunks, because on any other it could overtake them.
 static void
 s_probe (storage_t *self, partition_t *part, uint64_t now)
@@ -260,15 +253,14 @@ s_ping (storage_t *self, partition_t *part, uint64_t now)
     const copy_t *learner = &part->copies->learner;
     sender_t *sender = part->leading->sender;
     uint64_t interval = self->config.silence / 2;
-    if (s_can_probe (self) && sender->acked < sender->chunks_read && now - learner->last_heard_at >= interval
+    if (sender->acked < sender->chunks_read && now - learner->last_heard_at >= interval
         && now - sender->pinged_at >= interval
         && replica_post (self, part, learner->id, learner->actor,
                          PEER_MESSAGE (SNAP_PROBE, .snapshot = sender->id)))
         sender->pinged_at = now;
 }
 
-//  Acts if chunks were not acknowledged in time, plus a millisecond per 64 KiB in flight. Below format
-//  level 7, learners cannot answer a probe, so the chunks are resent.
+//  Sends a probe if chunks were not acknowledged in time, plus a millisecond per 64 KiB in flight.
 static void
 s_check_timeout (storage_t *self, partition_t *part, uint64_t now)
 {
@@ -279,10 +271,7 @@ s_check_timeout (storage_t *self, partition_t *part, uint64_t now)
         || !s_may_send (self, part))
         return;
     sender->tries++;
-    if (s_can_probe (self))
-        s_probe (self, part, now);
-    else
-        sender->again = sender->acked + 1;
+    s_probe (self, part, now);
 }
 
 //  Several probes can report the same gap, and only the first may cause a resend.
@@ -307,11 +296,9 @@ static void
 s_send_begin (storage_t *self, partition_t *part, sender_t *sender, uint64_t now)
 {
     copy_t *copy = &part->copies->learner;
-    //  Release 0.1 refuses further fields
-    bool more = self->cluster.view->level > 1;
     if (replica_post (self, part, copy->id, copy->actor,
                       PEER_MESSAGE (SNAP_BEGIN, .snapshot = sender->id, .base = sender->reader.base,
-                                    .tenure = part->tenure, .has_first = more, .first = part->log.base + 1,
+                                    .tenure = part->tenure, .has_first = true, .first = part->log.base + 1,
                                     .compares = 1)))
         sender->sent_at = now;
 }
@@ -320,8 +307,7 @@ void
 replica_log_publications (storage_t *self, partition_t *part, uint64_t now)
 {
     if (part->role != ROLE_PRIMARY || !primary_logs_writes (&part->primary)
-        || primary_is_sealed (&part->primary) || storage_level (self) < FEATURE_MESSAGE_ORDER
-        || self->logs.halt >= HALT_FULL
+        || primary_is_sealed (&part->primary) || self->logs.halt >= HALT_FULL
         || part->sequence >= numbering_hard_limit (&self->cluster.view->numbering, part->epoch))
         return;
     const bytes_t none = bytes_of (NULL, 0);

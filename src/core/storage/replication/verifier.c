@@ -1,7 +1,6 @@
 //  verifier: schedules passes and repairs, and raises the alarm; see verifier.h.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
-#include "protocol/feature.h"
 #include "verifier_impl.h"
 
 #define S_REVIEW_MS 1000
@@ -78,7 +77,7 @@ verifier_prepare (storage_t *storage, uint64_t now)
 {
     const view_t *view = storage->cluster.view;
     verifier_t *self = storage->replication->verifier;
-    if (!view || view->level < FEATURE_VERIFY)
+    if (!view)
         return false;
     if (!self) {
         self = mem_alloc_zero (1, sizeof *self + storage->local_partitions * sizeof (verify_state_t));

@@ -115,8 +115,8 @@ verifier_can_embed (bytes_t bytes, size_t limit)
     return bytes.size == 0 || (bytes.size <= limit && mp_skip (&reader) && mp_at_end (&reader));
 }
 
-//  verifier.c: creates the verifier if needed, and brings it up to date with the view. Returns false below
-//  FEATURE_VERIFY, or if memory runs out.
+//  verifier.c: creates the verifier if needed, and brings it up to date with the view. Returns false if
+//  there is no view, or if memory runs out.
 bool
 verifier_prepare (storage_t *storage, uint64_t now);
 

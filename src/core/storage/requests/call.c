@@ -6,7 +6,6 @@
 
 #include "base/text/args.h"
 #include "monitoring/statistics/stats.h"
-#include "protocol/feature.h"
 
 void
 call_answer (op_context_t *call, unsigned status, value_t value, uint64_t version)
@@ -177,9 +176,7 @@ call_deadline (op_context_t *call, uint64_t otherwise, uint64_t *deadline, bool 
         call->storage->stats->toobig++;
         return call_refuse (call, ZGRID_TOOBIG, "the TTL is longer than 100 years");
     }
-    if (storage_level (call->storage) >= WIRE_FAR_LEVEL)
-        time = storage_extend_ttl (options, time, call->moment.wall);
-    *deadline = call->moment.now + time;
+    *deadline = call->moment.now + storage_extend_ttl (options, time, call->moment.wall);
     return true;
 }
 
@@ -262,7 +259,7 @@ collection_type_t
 call_type (const op_context_t *call)
 {
     const entry_t *entry = call->place.entry;
-    if (!entry || storage_level (call->storage) < COLLECTION_LEVEL)
+    if (!entry)
         return COLLECTION_NONE;
     return collection_type_of (entry_value (entry), entry_is_collection (entry));
 }
@@ -270,8 +267,6 @@ call_type (const op_context_t *call)
 bool
 call_has_collections (op_context_t *call)
 {
-    if (storage_level (call->storage) < COLLECTION_LEVEL)
-        return call_refuse_for (call, REFUSAL_NEEDS_COLLECTIONS);
     if (call->request->map.size >= WIRE_MAP_NAME_MAX)
         return call_too_big (call, "map name", call->request->map.size, "the limit for collections",
                              WIRE_MAP_NAME_MAX - 1);
@@ -281,8 +276,7 @@ call_has_collections (op_context_t *call)
 bool
 call_keeps_whole_result (const op_context_t *call)
 {
-    return call->keeps_result
-           || (call->request_key.ack && storage_level (call->storage) >= FEATURE_WHOLE_RESULTS);
+    return call->keeps_result || call->request_key.ack;
 }
 
 bool

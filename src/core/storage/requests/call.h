@@ -107,7 +107,7 @@ call_again (op_context_t *call, uint64_t retry);
 //  The type of the entry at the call's place, as clients see it.
 collection_type_t
 call_type (const op_context_t *call);
-//  Checks that the format level and the map allow collections. False: replied.
+//  Checks that the map can hold collections. False: replied.
 bool
 call_has_collections (op_context_t *call);
 //  Refuses a write to a map that has too few copies. Returns false.

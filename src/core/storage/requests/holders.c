@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "holders.h"
 
-#include "protocol/feature.h"
 #include "protocol/security/users.h"
 
 _Static_assert(CELL_locks_idle_s == CELL_kept_idle_s && CELL_locks_idle_s == CELL_lapses_idle_s,
@@ -12,8 +11,6 @@ holder_t
 holders_identify (const op_context_t *call, origin_room_t *room)
 {
     holder_t holder = { .acquired = 0 };
-    if (storage_level (call->storage) < FEATURE_HOLDERS)
-        return holder;
     bytes_t claimed = call->options.given & OPT_origin ? call->options.origin : bytes_of (NULL, 0);
     if (call->batch->origin)
         holder.origin = call->batch->origin (call->batch->origin_arg, claimed, room);
@@ -24,8 +21,6 @@ holders_identify (const op_context_t *call, origin_room_t *room)
 holder_t
 holders_renew (const op_context_t *call, const lock_t *lock, origin_room_t *room)
 {
-    if (storage_level (call->storage) < FEATURE_HOLDERS)
-        return (holder_t) { .acquired = 0 };
     holder_t holder = holder_load (lock->holder);
     if (!holder.origin.size)
         holder.origin = holders_identify (call, room).origin;

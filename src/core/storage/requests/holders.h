@@ -7,7 +7,7 @@
 
 #define HOLDERS_KEY_MAX 256 // Longer keys are truncated in lists
 
-//  Returns the request's sender as a new holder, which is unknown below FEATURE_HOLDERS.
+//  Returns the request's sender as a new holder.
 holder_t
 holders_identify (const op_context_t *call, origin_room_t *room);
 

@@ -551,9 +551,7 @@ bool
 call_can_log_result (const op_context_t *call, size_t size)
 {
     size_t logged = call->open ? oplog_bytes (&call->partition->log)->size - call->entry_at : 0;
-    bool has_ceiling = storage_level (call->storage) >= FEATURE_ACCEPTED_SIZES;
-    return logged + size
-           <= (has_ceiling ? VALUE_CEILING : accepted_value_max (call->storage)) + S_ENTRY_SLACK;
+    return logged + size <= VALUE_CEILING + S_ENTRY_SLACK;
 }
 
 //  A failure must not be recorded without its result, because a retry would take it for a success.

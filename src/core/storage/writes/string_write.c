@@ -3,28 +3,12 @@
 #include "string_write.h"
 
 #include "base/string_patch.h"
-#include "storage/feeds/replica_history.h"
 #include "storage/feeds/snapshot_reader.h"
-#include "protocol/feature.h"
 #include "data/collections/small_hash.h"
 #include "storage/limits/request_limits.h"
 
 #define S_PATCHED_MIN 1024 // Shorter strings are cheap to store whole, which lets local readers use them
 #define S_KEEP (1U << 20)  // Buffer size that is kept between writes
-
-//  Replicas of earlier releases can record only whole values for watchers. If those of a transaction do not
-//  fit into its log entry, the history gets a gap instead, because a watch must not make a write fail.
-static bool
-s_is_wanted_by_watch (op_context_t *call, size_t size)
-{
-    if (storage_level (call->storage) >= FEATURE_STRING_EDITS
-        || !replica_history (call->storage, call->partition, call->request->map))
-        return false;
-    if (call->grouped && (!call->logs_values || call->group_bytes + size > call->storage->config.value_max))
-        return false;
-    call->has_logged_value = true;
-    return true;
-}
 
 //  A running backup applies patches within the chunks of its snapshot, which must not grow without a limit.
 //  So it gets the whole value whenever the size reaches a power of two.
@@ -87,9 +71,9 @@ call_patch_string (op_context_t *call, bytes_t patch, uint64_t deadline, uint64_
         return call_exceeds_value_max (call, "value", size);
     if (!s_stays_string (call, patch))
         return false;
-    if (!entry || size <= patch.size || storage_level (storage) < FEATURE_STRING_PATCHES
+    if (!entry || size <= patch.size
         || replica_snapshot_needs_value (storage, call->partition, entry_version (entry))
-        || s_is_wanted_by_backup (call, size) || s_is_wanted_by_watch (call, size))
+        || s_is_wanted_by_backup (call, size))
         return s_store_whole (call, patch, deadline, version_p);
     //  A write set keeps every copy of the string until it ends, so copies count against its limit.
     bool counts_copy = !call->decided && !store_patch_fits (entry, size, deadline);
@@ -100,16 +84,12 @@ call_patch_string (op_context_t *call, bytes_t patch, uint64_t deadline, uint64_
            && call_put (call, &(call_value_t) { patch, .is_string_patch = true }, deadline, version_p);
 }
 
-//  A sandbox must count the most that its commit can log, and the primary may still store whole values. Below
-//  level 5, a patch in a transaction could leave a gap in the history of a watched map.
+//  A sandbox must count the most that its commit can log, and the primary may still store whole values.
 static bool
-s_should_patch_range (op_context_t *call, size_t size)
+s_should_patch_range (const op_context_t *call, size_t size)
 {
-    storage_t *storage = call->storage;
-    return size >= S_PATCHED_MIN && call->place.entry && !storage->sandbox.read_node && !call->store->hidden
-           && !call->store->transient
-           && (storage_level (storage) >= FEATURE_STRING_EDITS
-               || !replica_history (storage, call->partition, call->request->map));
+    return size >= S_PATCHED_MIN && call->place.entry && !call->storage->sandbox.read_node
+           && !call->store->hidden && !call->store->transient;
 }
 
 bool

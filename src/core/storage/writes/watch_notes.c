@@ -3,7 +3,6 @@
 #include "watch_notes.h"
 
 #include "storage/feeds/replica_history.h"
-#include "protocol/feature.h"
 #include "data/collections/effects.h"
 #include "storage/commit/write_set.h"
 #include "command_buffers.h"
@@ -13,8 +12,7 @@
 bool
 watch_notes_are_wanted (op_context_t *call, bytes_t map)
 {
-    return replica_history (call->storage, call->partition, map)
-           && storage_level (call->storage) >= FEATURE_ELEMENT_CHANGES;
+    return replica_history (call->storage, call->partition, map) != NULL;
 }
 
 bool
@@ -80,8 +78,7 @@ watch_note_collection (op_context_t *call, const collection_op_t *op)
     //  A load would push everything else out of the history, so followers read the table when it has ended.
     bool is_load = head_is_loading (head)
                    || (entry && entry_is_collection (entry) && head_is_loading (entry_value (entry)));
-    bool has_result = effects && s_is_increment (op->command)
-                      && storage_level (call->storage) >= FEATURE_WHOLE_COMMITS;
+    bool has_result = effects && s_is_increment (op->command);
     s_begin (out, type, 3 + 2 * head_is_owned (head) + !is_load + has_result);
     wire_add_text (out, "type");
     wire_add_text (out, type);
@@ -153,7 +150,7 @@ watch_encode_deadline (op_context_t *call, uint64_t *base_p, bytes_t *value_p)
     bytes_t value = entry_value (call->place.entry);
     //  A learner may lack the entry, because a chunk omits what is newer than the snapshot (replication 9)
     bool is_for_learner = !LEFT_OUT (log_whole) && replica_snapshot_running (call->partition);
-    bool is_edit = !is_for_learner && !call->type && storage_level (call->storage) >= FEATURE_STRING_EDITS;
+    bool is_edit = !is_for_learner && !call->type;
     bytes_t logged = is_edit ? bytes_of (base_p, sizeof *base_p) : value;
     if (!is_for_learner && !(call->watched && watch_notes_reserve (call, logged.size)))
         return CHANGE_DEADLINE;
@@ -171,7 +168,7 @@ watch_recorded_value (op_context_t *call, const call_value_t *value)
 {
     storage_t *storage = call->storage;
     bytes_t whole = entry_value (call->place.entry);
-    if (value->is_string_patch && call->watched && storage_level (storage) >= FEATURE_STRING_EDITS
+    if (value->is_string_patch && call->watched
         && storage->write_set->notices.size + whole.size <= replica_patched_bytes_max (storage)) {
         call->change = CHANGE_PUT;
         replica_count_edit (storage, call->partition, call->partition->sequence, whole.size);

@@ -10,7 +10,7 @@
 #include "storage/companions/job_lease.h"
 #include "op_context.h"
 
-//  True if the map is watched in the call's partition, and all members can read notes.
+//  True if the map is watched in the call's partition.
 bool
 watch_notes_are_wanted (op_context_t *call, bytes_t map);
 

@@ -91,8 +91,8 @@ s_step (m_t *self)
         case LOCK_GRANTED:
             if (lock->token)
                 return true;
-            change.token = locks_token (&self->table, BASE (3), 2, 0);
-            ck_assert_uint_eq (change.token, UINT64_C (3) << LOCK_COUNT_BITS | (self->grants + 1));
+            change.token = locks_token (&self->table, BASE (3), 0);
+            ck_assert_uint_eq (change.token, LOCK_CLOCK_BASE + self->grants);
             change.number = lock->count ? lock->queue[at].number : 0;
             break;
         case LOCK_LEFT:
@@ -259,7 +259,7 @@ TEST (another_copy_is_told_everything)
         for (int step = 0; step < 300; step++)
             s_step (&m);
         buf_t out = BUF_INIT;
-        locks_encode (&m.table, m.seq, 2, m.now, &out);
+        locks_encode (&m.table, m.seq, LOCKS_FOR_REPLICA, m.now, &out);
         copy = m;
         copy.table = (locks_t) { .secret = &copy.secret };
         copy.now += 5000;
@@ -304,7 +304,7 @@ TEST (no_bytes_break_it)
     for (int step = 0; step < 200; step++)
         s_step (&m);
     buf_t out = BUF_INIT;
-    locks_encode (&m.table, 1, 2, m.now, &out);
+    locks_encode (&m.table, 1, LOCKS_FOR_REPLICA, m.now, &out);
     for (int times = 0; times < 20000; times++) {
         size_t at = dice_roll (&m.dice, out.size);
         uint8_t byte = out.data[at];
@@ -320,45 +320,71 @@ TEST (no_bytes_break_it)
 TEST (tokens_are_used_up_at_their_end)
 {
     locks_t table = { .last = 7 };
-    ck_assert_uint_eq (locks_token (&table, BASE (2), 2, 0), UINT64_C (2) << LOCK_COUNT_BITS | 8);
-    ck_assert_uint_eq (locks_token (&table, BASE (LOCK_EPOCH_MAX), 2, 0) >> 63, 0);
-    ck_assert_uint_ne (locks_token (&table, BASE (LOCK_EPOCH_MAX), 2, 0), 0);
-    ck_assert_uint_eq (locks_token (&table, BASE (LOCK_EPOCH_MAX + 1), 2, 0), 0);
-    table.last = (UINT64_C (1) << LOCK_COUNT_BITS) - 2;
-    ck_assert_uint_ne (locks_token (&table, BASE (1), 2, 0), 0);
+    ck_assert_uint_eq (locks_token (&table, BASE (2), UINT64_MAX), UINT64_C (2) << LOCK_COUNT_BITS | 8);
+    ck_assert_uint_eq (locks_token (&table, BASE (LOCK_EPOCH_MAX), 0) >> 63, 0);
+    ck_assert_uint_ne (locks_token (&table, BASE (LOCK_EPOCH_MAX), 0), 0);
+    ck_assert_uint_eq (locks_token (&table, BASE (LOCK_EPOCH_MAX + 1), 0), 0);
+    table.last = INT64_MAX - 1;
+    ck_assert_uint_ne (locks_token (&table, BASE (1), 0), 0);
     table.last++;
-    ck_assert_uint_eq (locks_token (&table, BASE (1), 2, 0), 0);
+    ck_assert_uint_eq (locks_token (&table, BASE (1), 0), 0);
 }
 
 TEST (tokens_follow_the_clock_and_never_go_back)
 {
     const uint64_t wall = UINT64_C (1800000000000), first = LOCK_CLOCK_BASE + wall * 1000;
     locks_t table = { .last = 0 };
-    ck_assert_uint_eq (locks_token (&table, BASE (1), 2, wall), UINT64_C (1) << LOCK_COUNT_BITS | 1);
-    ck_assert_uint_eq (locks_token (&table, BASE (1), 3, wall), first);
+    ck_assert_uint_eq (locks_token (&table, BASE (1), wall), first);
     ck_assert_uint_lt (first, UINT64_C (1) << 53);
     table.last = first;
-    ck_assert_uint_eq (locks_token (&table, BASE (1), 3, wall), first + 1);
-    ck_assert_uint_eq (locks_token (&table, BASE (2), 3, wall - 86400000), first + 1);
-    ck_assert_uint_eq (locks_token (&table, BASE (2), 3, wall + 1), first + 1000);
-    ck_assert_uint_eq (locks_token (&table, BASE (2), 3, UINT64_MAX), first + 1);
-    table.last = 7; // Granted at level 2, in an epoch whose tokens are ahead of the clock
-    ck_assert_uint_eq (locks_token (&table, BASE (9000), 3, wall), UINT64_C (9000) << LOCK_COUNT_BITS | 8);
+    ck_assert_uint_eq (locks_token (&table, BASE (1), wall), first + 1);
+    ck_assert_uint_eq (locks_token (&table, BASE (2), wall - 86400000), first + 1);
+    ck_assert_uint_eq (locks_token (&table, BASE (2), wall + 1), first + 1000);
+    ck_assert_uint_eq (locks_token (&table, BASE (2), UINT64_MAX), first + 1);
+    table.last = 7; // Only a count, from an epoch whose tokens are ahead of the clock
+    ck_assert_uint_eq (locks_token (&table, BASE (9000), wall), UINT64_C (9000) << LOCK_COUNT_BITS | 8);
     table.last = INT64_MAX;
-    ck_assert_uint_eq (locks_token (&table, BASE (1), 3, wall), 0);
+    ck_assert_uint_eq (locks_token (&table, BASE (1), wall), 0);
 }
 
-TEST (older_format_levels_get_only_the_count)
+TEST_LOOP (a_last_token_without_the_clock_is_encoded_as_its_count, 0, 4)
 {
-    for (unsigned level = 2; level <= 3; level++) {
-        locks_t table = { .last = LOCK_CLOCK_BASE + 5 }, copy = { .last = 0 };
-        buf_t out = BUF_INIT;
-        locks_encode (&table, 1, level, 0, &out);
-        ck_assert_int_eq (locks_decode (&copy, buf_bytes (&out), 0), LOCKS_DECODED);
-        ck_assert_uint_eq (copy.last, level == 2 ? 5 : table.last);
-        ck_assert_uint_eq (locks_digest (&copy), locks_digest (&table));
-        locks_clear (&copy);
-        buf_clear (&out);
+    locks_t table = { .last = (_i % 2 ? LOCK_CLOCK_BASE : BASE (3)) + 5 }, copy = { .last = 0 };
+    buf_t out = BUF_INIT;
+    locks_encode (&table, 1, _i / 2 ? LOCKS_FOR_BACKUP : LOCKS_FOR_REPLICA, 0, &out);
+    ck_assert_int_eq (locks_decode (&copy, buf_bytes (&out), 0), LOCKS_DECODED);
+    ck_assert_uint_eq (copy.last, _i % 2 ? table.last : 5);
+    ck_assert_uint_eq (locks_digest (&copy), locks_digest (&table));
+    locks_clear (&copy);
+    buf_clear (&out);
+}
+
+TEST (a_backup_has_no_holders_clock_or_allowance)
+{
+    buf_t backup[2] = { BUF_INIT, BUF_INIT }, replica[2] = { BUF_INIT, BUF_INIT };
+    for (int has_extras = 0; has_extras < 2; has_extras++) {
+        m_t m;
+        s_open (&m, 1);
+        lock_change_t grant = { .kind = LOCK_GRANTED, .token = LOCK_CLOCK_BASE, .left = 100 };
+        lock_change_t fence = { .kind = LOCK_FENCE, .token = 5 };
+        s_name (&grant, 3);
+        s_name (&fence, 3);
+        if (has_extras) {
+            grant.holder = (holder_t) { .origin = bytes_str ("ann ::1"), .acquired = 1 };
+            fence.timed = fence.over = true;
+            fence.lease = 4096;
+        }
+        ck_assert (locks_apply (&m.table, &grant, 1, m.now) && locks_apply (&m.table, &fence, 2, m.now));
+        locks_encode (&m.table, 2, LOCKS_FOR_BACKUP, m.now, &backup[has_extras]);
+        locks_encode (&m.table, 2, LOCKS_FOR_REPLICA, m.now, &replica[has_extras]);
+        locks_clear (&m.table);
+    }
+    ck_assert (bytes_equal (buf_bytes (&backup[0]), buf_bytes (&replica[0])));
+    ck_assert (bytes_equal (buf_bytes (&backup[1]), buf_bytes (&backup[0])));
+    ck_assert_uint_gt (replica[1].size, replica[0].size);
+    for (int at = 0; at < 2; at++) {
+        buf_clear (&backup[at]);
+        buf_clear (&replica[at]);
     }
 }
 

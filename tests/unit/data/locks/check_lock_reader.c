@@ -4,7 +4,6 @@
 #include "lib/inspect.h"
 #include "lib/test.h"
 #include "data/locks/lock_reader.h"
-#include "protocol/feature.h"
 
 #define NAMES 2000
 
@@ -58,7 +57,7 @@ static void
 s_begin (transfer_t *self)
 {
     *self = (transfer_t) { .copy.secret = &s_secret, .digest = locks_digest (&s_table) };
-    ck_assert (lock_reader_open (&self->reader, &s_table, s_seq, FEATURE_MANY_FENCES, 1));
+    ck_assert (lock_reader_open (&self->reader, &s_table, s_seq, LOCKS_FOR_REPLICA, 1));
 }
 
 static bool

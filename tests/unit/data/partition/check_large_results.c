@@ -194,7 +194,7 @@ TEST_LOOP (a_failed_allocation_leaves_the_result_to_its_partition, 1, 4)
     ck_assert (large_results_is_empty (&s_large));
 }
 
-//  A snapshot that began below format level 7 has no place for large results.
+//  A stored snapshot can have a session without its large results.
 TEST (a_failure_that_cannot_be_copied_keeps_its_status)
 {
     request_key_t key = s_key (1, 1, 1);

@@ -15,8 +15,8 @@ TEST (a_session_is_era_mark_and_random_bytes)
     ck_assert_mem_eq (session, expected, SESSION_SIZE);
 }
 
-//  zgrid 0.1.0 put its node and a counter where the random bytes are
-TEST (sessions_of_zgrid_0_1_0_are_good)
+//  A stored session can have a node ID and a counter in place of the random bytes.
+TEST (only_the_mark_ties_a_session_to_its_cluster)
 {
     const uint8_t old[] = { 0, 0, 0x70, 1, 0x96, 0xaf, 0x45, 0x67, 0x89, 0xab, 0xcd, 0xef, 0x80, 0, 0, 0 };
     ck_assert (session_is_of (old, 77));

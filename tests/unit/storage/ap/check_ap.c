@@ -366,9 +366,6 @@ TEST_LOOP (a_repair_over_a_slow_link_resends_only_what_was_lost, 0, 2)
     const unsigned keys = 400;
     memset (text, 'x', sizeof text - 1);
     ap_net_start (2, 1);
-    ap_net.view->level = VIEW_LEVEL;
-    ap_net_give_view (0);
-    ap_net_give_view (1);
     ap_net_cut (0, 1, true);
     for (unsigned at = 0; at < keys; at++) {
         snprintf (key, sizeof key, "k%u", at);
@@ -394,9 +391,6 @@ TEST (digests_that_arrive_during_a_repair_are_requested_again)
     char key[16];
     memset (text, 'x', sizeof text - 1);
     ap_net_start (2, 1);
-    ap_net.view->level = VIEW_LEVEL;
-    ap_net_give_view (0);
-    ap_net_give_view (1);
     ap_net_cut (0, 1, true);
     ap_net_put (1, "lone", "value");
     for (unsigned at = 0; at < 200; at++) {

@@ -4,7 +4,6 @@
 
 #include "lib/ap_net.h"
 #include "lib/test.h"
-#include "protocol/feature.h"
 #include "storage/ap/ap_learner.h"
 
 TEST_CASE ("ap_learner", .timeout = TEST_TIMEOUT);
@@ -12,10 +11,9 @@ TEST_CASE ("ap_learner", .timeout = TEST_TIMEOUT);
 enum { PRIMARY, BACKUP, LEARNER };
 
 static void
-s_start (uint64_t seed, uint8_t level, int count, size_t size)
+s_start (uint64_t seed, int count, size_t size)
 {
     ap_net_start (2, seed);
-    ap_net.view->level = level;
     char *text = calloc (size + 1, 1), key[24];
     ck_assert_ptr_nonnull (text);
     memset (text, 'x', size);
@@ -86,7 +84,7 @@ s_sent (void)
 
 TEST_LOOP (a_learner_is_complete_only_with_every_entry, 0, 12)
 {
-    s_start ((uint64_t) _i, _i % 2 ? VIEW_LEVEL : FEATURE_AP_LEARNERS - 1, 1000, 2000);
+    s_start ((uint64_t) _i, 1000, 2000);
     ap_net.loss = 20;
     s_add_learner ();
     ck_assert (!s_progress ().is_complete);
@@ -99,7 +97,7 @@ TEST_LOOP (a_learner_is_complete_only_with_every_entry, 0, 12)
 TEST_LOOP (each_entry_is_sent_once_however_large_it_is, 0, 2)
 {
     const int count = _i ? 24 : 1000;
-    s_start (1, VIEW_LEVEL, count, _i ? 1500000 : 2000);
+    s_start (1, count, _i ? 1500000 : 2000);
     const uint64_t before = s_sent ();
     ap_net.bandwidth = 20 * PEER_SLOWEST_LINK;
     s_add_learner ();
@@ -113,7 +111,7 @@ TEST_LOOP (each_entry_is_sent_once_however_large_it_is, 0, 2)
 
 TEST (a_new_epoch_needs_a_new_confirmation_but_no_new_copy)
 {
-    s_start (2, VIEW_LEVEL, 100, 100);
+    s_start (2, 100, 100);
     s_add_learner ();
     ck_assert (s_await (5000));
     ap_net_run (500);
@@ -128,7 +126,7 @@ TEST (a_new_epoch_needs_a_new_confirmation_but_no_new_copy)
 //  It may still get a view in which it is not a learner, and would then drop its entries.
 TEST (a_learner_with_an_old_view_confirms_nothing)
 {
-    s_start (3, VIEW_LEVEL, 100, 100);
+    s_start (3, 100, 100);
     s_add_learner ();
     ck_assert (s_await (5000));
     s_new_epoch (0);
@@ -142,7 +140,7 @@ TEST (a_learner_with_an_old_view_confirms_nothing)
 
 TEST (a_learner_that_refuses_entries_fails)
 {
-    s_start (4, VIEW_LEVEL, 100, 100);
+    s_start (4, 100, 100);
     ap_net_keep ();
     ap_net.nodes[LEARNER].full = true;
     s_add_learner ();
@@ -157,7 +155,7 @@ TEST (a_learner_that_refuses_entries_fails)
 
 TEST (a_silent_or_finished_learner_shows_no_activity)
 {
-    s_start (5, VIEW_LEVEL, 100, 100);
+    s_start (5, 100, 100);
     ap_net_cut (PRIMARY, LEARNER, true);
     s_add_learner ();
     ck_assert (!s_await (5000));
@@ -172,7 +170,7 @@ TEST (a_silent_or_finished_learner_shows_no_activity)
 
 TEST_LOOP (conflicts_on_a_hot_key_do_not_hold_up_a_learner, 0, 5)
 {
-    s_start ((uint64_t) _i + 6, VIEW_LEVEL, 100, 100);
+    s_start ((uint64_t) _i + 6, 100, 100);
     s_add_learner ();
     for (int step = 0; step < 200; step++) {
         ap_net_put (PRIMARY, "key1", "primary");
@@ -187,7 +185,7 @@ TEST_LOOP (conflicts_on_a_hot_key_do_not_hold_up_a_learner, 0, 5)
 //  With _i, it is not added again, and must drop entries that would otherwise outlive their tombstones.
 TEST_LOOP (a_former_replica_keeps_its_entries_for_a_while_if_none_has_replaced_it, 0, 2)
 {
-    s_start (11, VIEW_LEVEL, 100, 100);
+    s_start (11, 100, 100);
     const uint64_t sent = s_sent ();
     ap_net.view->copies = 2;
     for (uint32_t partition = 0; partition < AP_PARTITIONS; partition++)
@@ -207,7 +205,7 @@ TEST_LOOP (a_former_replica_keeps_its_entries_for_a_while_if_none_has_replaced_i
 
 TEST (a_large_value_in_transit_counts_as_progress)
 {
-    s_start (12, VIEW_LEVEL, 1, 10000000);
+    s_start (12, 1, 10000000);
     ap_net.bandwidth = PEER_SLOWEST_LINK;
     s_add_learner ();
     ck_assert (!s_await (2000));
@@ -218,9 +216,9 @@ TEST (a_large_value_in_transit_counts_as_progress)
     ap_net_stop ();
 }
 
-TEST (without_probes_pushes_that_share_a_slow_link_are_not_resent)
+TEST (pushes_that_share_a_slow_link_are_not_resent)
 {
-    s_start (13, FEATURE_RESEND_PROBES - 1, 1000, 2000);
+    s_start (13, 1000, 2000);
     const uint64_t before = s_sent ();
     ap_net.bandwidth = PEER_SLOWEST_LINK / 3;
     s_add_learner ();
@@ -232,7 +230,7 @@ TEST (without_probes_pushes_that_share_a_slow_link_are_not_resent)
 
 TEST (a_view_starts_comparisons_only_where_it_has_changed_something)
 {
-    s_start (14, VIEW_LEVEL, 100, 100);
+    s_start (14, 100, 100);
     ap_net_give_view (PRIMARY);
     ap_net_run (2000); // Until the writes' pings are answered, and a round has compared every share
     uint64_t carried[2];

@@ -4,7 +4,6 @@
 
 #include "lib/ap_net.h"
 #include "lib/test.h"
-#include "protocol/feature.h"
 
 TEST_CASE ("ap_stranded", .timeout = TEST_TIMEOUT);
 
@@ -19,11 +18,10 @@ s_put_numbered (uint32_t node, int number)
 }
 
 static void
-s_start (uint64_t seed, uint8_t level)
+s_start (uint64_t seed)
 {
     ap_net_start (2, seed);
     ap_net_keep ();
-    ap_net.view->level = level;
     ap_net_give_view (PRIMARY);
     ap_net_give_view (BACKUP);
     for (int number = 0; number < 100; number++)
@@ -41,9 +39,9 @@ s_set_replicas (const node_id_t *ids, uint8_t count, node_id_t learner)
 }
 
 static void
-s_write_while_cut_off (uint8_t level)
+s_write_while_cut_off (void)
 {
-    s_start (15, level);
+    s_start (15);
     ap_net_cut (PRIMARY, BACKUP, true);
     ap_net_put (BACKUP, "late", "only here");
 }
@@ -68,9 +66,9 @@ s_stays_stranded (uint64_t duration)
     return ap_has_stranded_writes (ap_net.nodes[BACKUP].ap);
 }
 
-TEST_LOOP (writes_of_a_member_that_was_cut_off_are_stranded_until_a_replica_has_them, 0, 8)
+TEST_LOOP (writes_of_a_member_that_was_cut_off_are_stranded_until_a_replica_has_them, 0, 4)
 {
-    s_write_while_cut_off (_i & 4 ? VIEW_LEVEL : FEATURE_AP_PINGS - 1);
+    s_write_while_cut_off ();
     if (_i & 2) {
         ap_net_end (BACKUP);
         ap_net_return (BACKUP);
@@ -85,7 +83,7 @@ TEST_LOOP (writes_of_a_member_that_was_cut_off_are_stranded_until_a_replica_has_
 
 TEST_LOOP (writes_stay_stranded_while_the_replica_refuses_them, 0, 2)
 {
-    s_write_while_cut_off (VIEW_LEVEL);
+    s_write_while_cut_off ();
     ap_net.nodes[PRIMARY].full = true;
     ap_net_cut (PRIMARY, BACKUP, false);
     s_remove_backup (_i);
@@ -111,7 +109,7 @@ TEST (a_share_without_entries_is_not_stranded)
 
 TEST (writes_that_arrive_in_time_are_never_stranded)
 {
-    s_start (17, VIEW_LEVEL);
+    s_start (17);
     for (int number = 0; number < 2000; number++) {
         s_put_numbered (BACKUP, number);
         ap_net_run (10);
@@ -122,7 +120,7 @@ TEST (writes_that_arrive_in_time_are_never_stranded)
 
 TEST (a_write_that_a_full_replica_refuses_is_stranded)
 {
-    s_start (18, VIEW_LEVEL);
+    s_start (18);
     ap_net.nodes[PRIMARY].full = true;
     ap_net_put (BACKUP, "late", "only here");
     ap_net_run (1500);
@@ -137,7 +135,7 @@ TEST (a_write_that_a_full_replica_refuses_is_stranded)
 TEST_LOOP (writes_during_a_cut_are_stranded_although_the_member_stays_in_sync, 0, 24)
 {
     const int count = 150 + 9 * _i;
-    s_start ((uint64_t) _i, VIEW_LEVEL);
+    s_start ((uint64_t) _i);
     ap_net_cut (PRIMARY, BACKUP, true);
     for (int number = 100; number < 100 + count; number++) {
         s_put_numbered (BACKUP, number);
@@ -152,7 +150,7 @@ TEST_LOOP (writes_during_a_cut_are_stranded_although_the_member_stays_in_sync, 0
 
 TEST (writes_are_stranded_after_a_restart_although_the_member_stays_in_sync)
 {
-    s_write_while_cut_off (VIEW_LEVEL);
+    s_write_while_cut_off ();
     ap_net_end (BACKUP);
     ap_net_return (BACKUP);
     ap_net_give_view (BACKUP);
@@ -166,7 +164,7 @@ TEST (writes_are_stranded_after_a_restart_although_the_member_stays_in_sync)
 //  The primary answers digests from before the cut, and sees no difference.
 TEST (an_outdated_answer_confirms_nothing)
 {
-    s_write_while_cut_off (VIEW_LEVEL);
+    s_write_while_cut_off ();
     ap_net.view->members[PRIMARY].generation++;
     ap_net_give_view (BACKUP);
     buf_t answer = BUF_INIT;

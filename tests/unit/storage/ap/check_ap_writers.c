@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "lib/ap_net.h"
 #include "lib/test.h"
-#include "protocol/feature.h"
 #include "protocol/status.h"
 
 static unsigned
@@ -24,9 +23,6 @@ static void
 s_start (void)
 {
     ap_net_start (2, 1);
-    ap_net.view->level = FEATURE_AP_WRITERS;
-    ap_net_give_view (0);
-    ap_net_give_view (1);
 }
 
 TEST_CASE ("overtaken writes", .setup = s_start, .teardown = ap_net_stop);

@@ -4,7 +4,6 @@
 #include "lib/rig.h"
 #include "lib/test.h"
 #include "storage/commit/fence_expiry.h"
-#include "protocol/feature.h"
 #include "storage/maps/storage_state.h"
 
 static copies_t s_copies;
@@ -72,7 +71,7 @@ s_reload (int member)
 {
     buf_t snapshot = BUF_INIT;
     locks_decoder_t decoder = { .left = 0 };
-    locks_encode (s_locks (member), s_copies.storage[member]->partitions[0].sequence, s_copies.view->level,
+    locks_encode (s_locks (member), s_copies.storage[member]->partitions[0].sequence, LOCKS_FOR_REPLICA,
                   s_copies.now, &snapshot);
     locks_clear (s_locks (member));
     for (size_t at = 0; at < snapshot.size; at++)
@@ -80,14 +79,6 @@ s_reload (int member)
                                               at + 1 == snapshot.size, s_copies.now),
                           LOCKS_DECODED);
     buf_clear (&snapshot);
-}
-
-static void
-s_set_level (uint8_t level)
-{
-    s_copies.view->level = level;
-    copies_publish (&s_copies, -1);
-    copies_run (&s_copies, 100);
 }
 
 TEST_CASE ("fence expiry", .setup = s_setup, .teardown = s_teardown, .timeout = 60);
@@ -116,23 +107,14 @@ TEST_LOOP (the_next_primary_knows_that_the_key_was_used_again, 0, 2)
     ck_assert (!s_run (2));
 }
 
-TEST (older_format_levels_log_no_times)
+TEST (the_allowance_is_replicated_and_outlives_the_fences)
 {
-    s_set_level (FEATURE_MANY_FENCES - 1);
     s_ask (OP_DEL, 5);
-    ck_assert (s_run (60));
-    ck_assert (!s_run (2));
-    ck_assert_uint_eq (s_locks (1)->clock.seq, 0);
-}
-
-TEST (the_allowance_covers_sessions_and_outlives_the_old_fences)
-{
-    s_set_level (FEATURE_MANY_FENCES - 1);
-    s_ask (OP_DEL, 5);
-    storage_turn (s_copies.storage[0], s_copies.now);
+    ck_assert (locks_inherit (s_locks (0), s_locks (0)->bytes));
+    s_locks (0)->must_log_allowance = true;
     uint64_t allowance = s_locks (0)->allowance;
-    ck_assert_uint_gt (allowance, 2 * s_locks (0)->bytes);
-    s_set_level (FEATURE_MANY_FENCES);
+    copies_publish (&s_copies, -1); // A new view makes the primary review its timers
+    copies_run (&s_copies, 100);
     ck_assert_uint_eq (s_locks (1)->allowance, allowance);
     ck_assert (!s_run (62));
     s_reload (1);

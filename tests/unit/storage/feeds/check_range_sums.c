@@ -93,7 +93,6 @@ s_open (uint64_t move_bytes, unsigned entries)
     s_move_bytes = move_bytes;
     storage_config_t config = s_config ();
     copies_open (&s_copies, 2, 2, &config);
-    s_copies.view->level = 2;
     for (int at = 0; at < 2; at++)
         s_copies.view->members[at].generation = (uint64_t) 1024 << MEMBER_STARTS_SHIFT | 1;
     s_set_row (1, 2, 0);
@@ -213,7 +212,6 @@ TEST_LOOP (writes_go_on_and_messages_are_lost_meanwhile, 0, 16)
     uint64_t random = (uint64_t) _i;
     memset (large, 'l', sizeof large - 1);
     s_open (100 + 50 * (uint64_t) _i, 900);
-    s_copies.view->level = _i % 2 ? VIEW_LEVEL : 2;
     s_restart (1);
     for (int round = 0; round < 3000 && (round <= 60 || s_copies.states[MOVE_JOINT] == 0); round++) {
         uint64_t dice = hash_random (&random);
@@ -349,7 +347,6 @@ TEST_LOOP (only_the_range_of_a_wrong_deadline_is_replaced, 0, 10)
         bool repaired;
     } cases[] = { { 60000, true }, { -60000, true }, { 3000, true }, { -3000, true }, { 1500, false } };
     s_open (_i % 2 ? 2000 : 0, 2000);
-    s_copies.view->level = VIEW_LEVEL;
     for (unsigned number = 0; number < 2000; number += 2)
         s_write (OP_EXPIRE, number, NULL);
     s_pass (1000);
@@ -367,16 +364,15 @@ TEST_LOOP (only_the_range_of_a_wrong_deadline_is_replaced, 0, 10)
     copies_close (&s_copies);
 }
 
-//  The primary's log would suffice here, and below level 5 its checksums come without TTLs.
-TEST_LOOP (a_loaded_deadline_is_corrected_at_every_level, 1, VIEW_LEVEL + 1)
+//  The primary's log would suffice here.
+TEST (a_loaded_deadline_is_corrected)
 {
     s_open (0, 2000);
-    s_copies.view->level = (uint8_t) _i;
     s_write (OP_EXPIRE, 6, NULL);
     s_pass (2000);
     s_restart (1);
     s_shift_deadline (s_copies.storage[1], -5000);
-    ck_assert_uint_le (s_learn (1), _i == 1 ? 2000 : 100);
+    ck_assert_uint_le (s_learn (1), 100);
     uint64_t right = s_shift_deadline (s_copies.storage[0], 0);
     uint64_t own = s_shift_deadline (s_copies.storage[1], 0);
     ck_assert (own >= right && own < right + 1000);
@@ -391,15 +387,6 @@ TEST (ttl_counts_must_fit_into_their_chunk)
         ck_assert (range_sums_are_sound (&ranges, bytes_of (words, size)) == (size == sizeof words));
     words[6] = 1u << 29; // The size in bytes would overflow
     ck_assert (!range_sums_are_sound (&ranges, bytes_of (words, sizeof words)));
-}
-
-TEST (with_members_of_the_first_release_all_is_sent)
-{
-    s_open (0, 200);
-    s_copies.view->level = 1;
-    s_restart (1);
-    ck_assert_uint_eq (s_learn (1), 200);
-    copies_close (&s_copies);
 }
 
 TEST (malformed_sums_and_removals_are_refused)

@@ -4,7 +4,6 @@
 
 #include "cluster/view/sizes.h"
 #include "storage/limits/storage_limits.h"
-#include "protocol/feature.h"
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
@@ -21,15 +20,14 @@ static uint64_t s_id;
 
 //  Member 0 is the primary and has no limit. Member 1 has one.
 static void
-s_open (int reps, unsigned level, map_policy_t policy)
+s_open (int reps, map_policy_t policy)
 {
     storage_config_t large = rig_config (1, 1), small = rig_config (1, 1);
     large.policy = small.policy = policy;
     large.move_bytes = 8000;
     small.memory_limit = S_LIMIT;
     copies_open_each (&s_copies, 2, reps, (const storage_config_t *[]) { &large, &small });
-    s_copies.view->level = (uint8_t) level;
-    s_copies.view->agreed.policy = level == VIEW_LEVEL ? policy : MAP_POLICY_NODE;
+    s_copies.view->agreed.policy = policy;
     s_copies.view->members[1].fit = FIT_ENOUGH;
     map_settings_t kept = { .name = "kept", .min_sync = 1, .policy = MAP_POLICY_NONE };
     ck_assert (view_set_map (s_copies.view, &kept));
@@ -116,7 +114,7 @@ TEST_CASE ("room", .teardown = s_close, .timeout = TEST_TIMEOUT);
 
 TEST_LOOP (a_full_backup_has_its_primary_evict, MAP_POLICY_LRU, MAP_POLICY_S3FIFO + 1)
 {
-    s_open (2, SIZES_LEVEL, (map_policy_t) _i);
+    s_open (2, (map_policy_t) _i);
     s_fill ("kept", 100);
     uint64_t kept = s_size (0).bytes;
     s_fill ("cache", 900);
@@ -134,7 +132,7 @@ TEST (a_request_that_crosses_a_large_write_does_not_empty_the_partition)
 {
     static char value[200 * S_VALUE];
     memset (value, 'v', sizeof value - 1);
-    s_open (2, VIEW_LEVEL, MAP_POLICY_LRU);
+    s_open (2, MAP_POLICY_LRU);
     s_fill ("cache", 100);
     s_run (100);
     copies_ask (
@@ -149,7 +147,7 @@ TEST (a_request_that_crosses_a_large_write_does_not_empty_the_partition)
 
 TEST (a_primary_evicts_nothing_for_a_suspect_backup)
 {
-    s_open (2, VIEW_LEVEL, MAP_POLICY_LRU);
+    s_open (2, MAP_POLICY_LRU);
     s_fill ("cache", 300);
     s_copies.view->members[1].status = MEMBER_SUSPECT;
     copies_publish (&s_copies, 0); // The backup does not learn of it
@@ -166,7 +164,7 @@ TEST (a_primary_evicts_nothing_for_a_suspect_backup)
 TEST_LOOP (a_much_lower_limit_evicts_little_more_than_necessary, 0, 2)
 {
     const uint64_t limit = 30;
-    s_open (2, VIEW_LEVEL, MAP_POLICY_LRU);
+    s_open (2, MAP_POLICY_LRU);
     s_copies.view->members[0].fit = FIT_ENOUGH;
     copies_publish (&s_copies, -1);
     s_fill ("cache", 10 * limit);
@@ -193,7 +191,7 @@ s_set_fit (int index, member_fit_t fit)
 
 TEST (a_member_that_was_too_small_shrinks_in_small_steps)
 {
-    s_open (2, VIEW_LEVEL, MAP_POLICY_LRU);
+    s_open (2, MAP_POLICY_LRU);
     s_set_fit (1, FIT_TOO_SMALL);
     s_fill ("cache", 300);
     storage_set_limits (s_copies.storage[1], &(memory_limits_t) { .entries = 30, .policy = MAP_POLICY_LRU });
@@ -213,7 +211,7 @@ TEST (a_member_that_was_too_small_shrinks_in_small_steps)
 //  Until then it cannot ask other members, so its own partitions would have to give up the whole excess.
 TEST_LOOP (a_reduction_waits_up_to_30_seconds_for_the_verdict, 0, 2)
 {
-    s_open (2, VIEW_LEVEL, MAP_POLICY_LRU);
+    s_open (2, MAP_POLICY_LRU);
     s_set_fit (0, FIT_UNCHECKED);
     s_fill ("cache", 300);
     storage_set_limits (s_copies.storage[0], &(memory_limits_t) { .entries = 200, .policy = MAP_POLICY_LRU });
@@ -236,7 +234,6 @@ TEST (former_replicas_cause_neither_evictions_nor_rejected_writes_at_a_start)
     small.budgets = s_budgets = budgets_new ();
     budgets_set_limits (s_budgets, &(memory_limits_t) { .bytes = S_LIMIT, .policy = MAP_POLICY_LRU });
     copies_open_each (&s_copies, 2, 2, (const storage_config_t *[]) { &small, &large });
-    s_copies.view->level = VIEW_LEVEL;
     s_copies.view->agreed.policy = MAP_POLICY_LRU;
     s_set_fit (0, FIT_UNCHECKED);
     s_fill ("cache", 100);
@@ -252,7 +249,7 @@ TEST (former_replicas_cause_neither_evictions_nor_rejected_writes_at_a_start)
 
 TEST (a_write_during_a_reduction_evicts_only_what_it_needs)
 {
-    s_open (2, VIEW_LEVEL, MAP_POLICY_LRU);
+    s_open (2, MAP_POLICY_LRU);
     s_copies.view->members[0].fit = FIT_ENOUGH;
     copies_publish (&s_copies, -1);
     s_fill ("cache", 300);
@@ -272,7 +269,6 @@ TEST (small_writes_do_not_drain_the_primaries_while_the_backups_are_too_large)
     small.budgets = s_budgets = budgets_new ();
     budgets_set_limits (s_budgets, &(memory_limits_t) { .bytes = S_LIMIT, .policy = MAP_POLICY_LRU });
     copies_open_each (&s_copies, 2, 2, (const storage_config_t *[]) { &small, &large });
-    s_copies.view->level = VIEW_LEVEL;
     s_copies.view->agreed.policy = MAP_POLICY_LRU;
     s_set_fit (0, FIT_ENOUGH);
     s_fill ("cache", 100);
@@ -301,10 +297,10 @@ TEST (small_writes_do_not_drain_the_primaries_while_the_backups_are_too_large)
     ck_assert_int_gt (freed, -2 * S_VALUE);
 }
 
-//  With one copy there are no backups to wait for, and older members cannot be asked for entries.
-TEST_LOOP (a_member_evicts_at_once_if_its_backups_cannot_help, 0, 2)
+//  With one copy there are no backups to wait for.
+TEST (a_member_evicts_at_once_if_it_has_no_backups)
 {
-    s_open (_i ? 2 : 1, FEATURE_EVICT_ENTRIES - (unsigned) _i, MAP_POLICY_LRU);
+    s_open (1, MAP_POLICY_LRU);
     s_copies.view->members[0].fit = FIT_ENOUGH;
     copies_publish (&s_copies, -1);
     s_fill ("cache", 300);
@@ -324,7 +320,7 @@ s_limit_backup (uint64_t entries)
 
 TEST (a_limit_on_entries_is_met_by_count_when_the_oldest_ones_are_small)
 {
-    s_open (2, VIEW_LEVEL, MAP_POLICY_LRU);
+    s_open (2, MAP_POLICY_LRU);
     for (unsigned at = 0; at < 300; at++) {
         char key[24];
         snprintf (key, sizeof key, "small %u", at);
@@ -341,7 +337,7 @@ TEST (a_limit_on_entries_is_met_by_count_when_the_oldest_ones_are_small)
 
 TEST (evictions_for_another_member_spare_the_map_that_was_used_last)
 {
-    s_open (2, VIEW_LEVEL, MAP_POLICY_LRU);
+    s_open (2, MAP_POLICY_LRU);
     s_limit_backup (2000);
     s_fill ("cold", 900);
     s_run (2000);
@@ -353,7 +349,7 @@ TEST (evictions_for_another_member_spare_the_map_that_was_used_last)
 
 TEST (entries_of_a_map_without_a_policy_are_never_evicted)
 {
-    s_open (2, SIZES_LEVEL, MAP_POLICY_LRU);
+    s_open (2, MAP_POLICY_LRU);
     s_fill ("kept", 600);
     s_fill ("cache", 50);
     s_run (1000);
@@ -365,7 +361,9 @@ TEST (entries_of_a_map_without_a_policy_are_never_evicted)
 //  The primary would evict by lru, whether that is the agreed policy or only its own.
 TEST_LOOP (a_backup_whose_policy_keeps_more_asks_for_no_evictions, 0, 2)
 {
-    s_open (2, _i ? VIEW_LEVEL : SIZES_LEVEL, MAP_POLICY_LRU);
+    s_open (2, MAP_POLICY_LRU);
+    s_copies.view->agreed.policy = _i ? MAP_POLICY_LRU : MAP_POLICY_NODE;
+    copies_publish (&s_copies, -1);
     storage_set_limits (s_copies.storage[1],
                         &(memory_limits_t) { .bytes = S_LIMIT, .policy = MAP_POLICY_VOLATILE_LRU });
     s_fill ("cache", 200);
@@ -378,7 +376,7 @@ TEST_LOOP (a_backup_whose_policy_keeps_more_asks_for_no_evictions, 0, 2)
 
 TEST (under_volatile_lru_a_full_backup_gets_only_entries_with_a_ttl_evicted)
 {
-    s_open (2, VIEW_LEVEL, MAP_POLICY_VOLATILE_LRU);
+    s_open (2, MAP_POLICY_VOLATILE_LRU);
     s_fill ("cache", 100);
     s_fill_expiring ("cache", 900, 3600000);
     s_run (1000);
@@ -392,17 +390,9 @@ TEST (under_volatile_lru_a_full_backup_gets_only_entries_with_a_ttl_evicted)
     s_expect_equal_replicas ();
 }
 
-TEST (an_older_cluster_is_not_asked_to_evict)
-{
-    s_open (2, SIZES_LEVEL - 1, MAP_POLICY_LRU);
-    s_fill ("cache", 900);
-    s_run (1000);
-    ck_assert_uint_eq (storage_stats (s_copies.storage[0])->evicted, 0);
-}
-
 TEST (a_learner_gets_a_cache_that_is_larger_than_its_limit)
 {
-    s_open (1, SIZES_LEVEL, MAP_POLICY_LRU);
+    s_open (1, MAP_POLICY_LRU);
     s_fill ("cache", 1200);
     s_add_learner ();
     ck_assert_uint_gt (s_copies.asked[PEER_JOIN], 0);
@@ -413,7 +403,7 @@ TEST (a_learner_gets_a_cache_that_is_larger_than_its_limit)
 
 TEST (a_learner_keeps_a_chunk_until_it_has_room)
 {
-    s_open (1, VIEW_LEVEL, MAP_POLICY_LRU);
+    s_open (1, MAP_POLICY_LRU);
     s_fill ("cache", 1200);
     s_add_learner ();
     ck_assert_uint_gt (storage_stats (s_copies.storage[0])->evicted, 0);
@@ -426,7 +416,7 @@ TEST (a_learner_keeps_a_chunk_until_it_has_room)
 //  restart.
 TEST (a_learner_accepts_slightly_more_than_its_limit)
 {
-    s_open (1, SIZES_LEVEL, MAP_POLICY_NONE);
+    s_open (1, MAP_POLICY_NONE);
     while (s_size (0).bytes < S_LIMIT + S_LIMIT / 32)
         s_fill ("kept", 5);
     s_add_learner ();
@@ -436,7 +426,7 @@ TEST (a_learner_accepts_slightly_more_than_its_limit)
 
 TEST (a_learner_refuses_what_cannot_fit)
 {
-    s_open (1, SIZES_LEVEL, MAP_POLICY_LRU);
+    s_open (1, MAP_POLICY_LRU);
     s_fill ("kept", 600);
     s_add_learner ();
     ck_assert_uint_eq (s_copies.asked[PEER_JOIN], 0);

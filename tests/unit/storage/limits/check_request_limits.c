@@ -31,7 +31,6 @@ s_open (s_route_t route)
     memset (s_long_key, 'k', sizeof s_long_key - 1);
     memset (s_other_long_key, 'o', sizeof s_other_long_key - 1);
     copies_open_each (&s_copies, 2, route == S_BY_LOG ? 2 : 1, (const storage_config_t *[]) { &high, &low });
-    s_copies.view->level = VIEW_LEVEL;
     copies_publish (&s_copies, -1);
     copies_run (&s_copies, 100);
 }

@@ -385,7 +385,6 @@ s_status (uint64_t id)
 static void
 s_restoring (uint64_t restoring)
 {
-    s_copies.view->level = 2;
     s_copies.view->restoring = restoring;
     copies_publish (&s_copies, -1);
 }
@@ -476,9 +475,6 @@ s_sweep (void)
 TEST (an_expired_head_stays_until_its_nodes_have_been_restored)
 {
     s_begin_restore ();
-    ck_assert_uint_eq (s_restore_head (2), ZGRID_BADOP);
-    s_copies.view->level = 3;
-    copies_publish (&s_copies, -1);
     ck_assert_uint_eq (s_restore_head (3), ZGRID_OK);
     s_sweep ();
     ck_assert_uint_eq (storage_stats (s_copies.storage[0])->entries, 1);

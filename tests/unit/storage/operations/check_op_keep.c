@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "protocol/feature.h"
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
@@ -221,7 +220,7 @@ TEST (another_replica_gets_the_owner_and_the_whole_ttl)
     uint64_t token = s_keep ("a"), version = s_partition ()->sequence;
     locks_t copy = { .secret = s_partition ()->locks.secret };
     buf_t encoded = BUF_INIT;
-    locks_encode (&s_partition ()->locks, version, FEATURE_KEPT_ENTRIES, s_rig.moment.now + 2000, &encoded);
+    locks_encode (&s_partition ()->locks, version, LOCKS_FOR_REPLICA, s_rig.moment.now + 2000, &encoded);
     ck_assert_int_eq (locks_decode (&copy, buf_bytes (&encoded), 7), LOCKS_DECODED);
     ck_assert (keep_record_covers (&copy, bytes_str ("m"), bytes_str ("a"), version));
     ck_assert_uint_eq (keep_record_next (&copy)->token, token);

@@ -284,7 +284,7 @@ TEST (a_partition_holds_any_number_of_locks_and_expires_them_in_steps)
 {
     rig_t small;
     rig_open (&small, 1, 1);
-    for (unsigned at = 0; at < LOCKS_LEVEL_4_NAMES; at++) {
+    for (unsigned at = 0; at < 65536; at++) {
         char key[16];
         snprintf (key, sizeof key, "key%u", at);
         ck_assert_uint_eq (rig_do (&small, OP_TRYLOCK, key, NULL, "ex=1000").status, ZGRID_OK);

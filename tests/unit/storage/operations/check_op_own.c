@@ -8,7 +8,6 @@
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
-#include "protocol/feature.h"
 #include "storage/requests/call.h"
 
 static rig_t s_rig;
@@ -216,22 +215,6 @@ TEST (a_full_disk_takes_only_removals)
     buf_clear (&primary.out);
     buf_clear (&primary.attached);
     copies_close (&copies);
-}
-
-TEST (below_level_7_the_error_names_the_release)
-{
-    view_t view = { .level = FEATURE_OWNED_TABLES - 1 };
-    buf_t out = BUF_INIT;
-    storage_t *storage = s_rig.storage[0];
-    op_context_t call = { .storage = storage,
-                          .request = &(request_t) { .id = 1, .op = OP_OWN },
-                          .out = &out };
-    storage->cluster.view = &view;
-    op_own (&call);
-    storage->cluster.view = NULL;
-    ck_assert_uint_eq (call.status, ZGRID_BADOP);
-    ck_assert_ptr_nonnull (memmem (out.data, out.size, "release 0.7", strlen ("release 0.7")));
-    buf_clear (&out);
 }
 
 //  A table that had lost its record could never be removed by a lapse.

@@ -8,7 +8,6 @@
 #include "lib/test.h"
 #include "storage/queues/dead_letter.h"
 #include "monitoring/statistics/stats.h"
-#include "protocol/feature.h"
 
 #define DEAD "{q}.dead"
 
@@ -16,14 +15,6 @@ static rig_t s_rig;
 static lease_t s_lease;
 static view_t *s_view;
 static char s_receipt[LEASE_RECEIPT_DIGITS + 1];
-
-static void
-s_set_level (unsigned level)
-{
-    s_view->level = level;
-    s_view->version++;
-    ck_assert (storage_set_view (s_rig.storage[0], s_view, s_rig.moment.now));
-}
 
 static void
 s_set_up (void)
@@ -36,7 +27,8 @@ s_set_up (void)
     ck_assert (s_view && view_add_member (s_view, &member));
     s_view->cluster = 7;
     s_view->parts[0] = (part_t) { .epoch = 1, .primary = 1, .reps_count = 1, .reps = { 1 } };
-    s_set_level (FEATURE_DEAD_REASONS);
+    s_view->version++;
+    ck_assert (storage_set_view (s_rig.storage[0], s_view, s_rig.moment.now));
 }
 
 static void
@@ -253,22 +245,4 @@ TEST (bad_input_changes_nothing)
     RIG_EXPECT (&s_rig, "[a]", "LRANGE " DEAD " 0 -1");
     rig_do (&s_rig, OP_RENAME, "q", DEAD, "");
     ck_assert_str_eq (s_requeue (""), "WRONGTYPE");
-}
-
-TEST (level_4_stores_no_reasons)
-{
-    buf_t unpack = BUF_INIT;
-    rig_command (&s_rig, "RPUSH q a b");
-    s_fail_jobs (1, "why");
-    wire_add_array (&unpack, 2);
-    wire_add_text (&unpack, "UNPACK");
-    wire_add_bytes (&unpack, rig_command (&s_rig, "PACK " DEAD).value.bytes);
-    rig_do (&s_rig, OP_DEL, DEAD, NULL, "");
-    s_set_level (FEATURE_DEAD_REASONS - 1);
-    ck_assert_uint_eq (s_send (rig_words (OP_UPDATE, DEAD, NULL, ""), &unpack), ZGRID_BADOP);
-    s_take ("q", "attempts=1");
-    ck_assert_uint_eq (s_ack ("q", "why", "release"), ZGRID_BADOP);
-    rig_do (&s_rig, OP_ACK, "q", s_receipt, "release");
-    ck_assert_str_eq (s_requeue (""), "BADOP");
-    ck_assert_str_eq (s_take (DEAD, ""), "none");
 }

@@ -19,12 +19,11 @@ static lease_t s_lease;
 static view_t *s_view;
 
 static void
-s_configure (map_settings_t map, unsigned level)
+s_configure (map_settings_t map)
 {
     map.name[0] = 'm';
     map.min_sync = 1;
     ck_assert (view_set_map (s_view, &map));
-    s_view->level = level;
     s_view->version++;
     ck_assert (storage_set_view (s_rig.storage[0], s_view, s_rig.moment.now));
 }
@@ -92,7 +91,7 @@ TEST_CASE ("queue_mark", .setup = s_set_up, .teardown = s_tear_down, .timeout = 
 
 TEST (only_a_native_push_or_take_escapes_the_default_ttl)
 {
-    s_configure ((map_settings_t) { .ttl = S_TTL }, 4);
+    s_configure ((map_settings_t) { .ttl = S_TTL });
     s_push ("pushed", "a");
     RIG_EXPECT (&s_rig, "2", "RPUSH taken a b");
     RIG_EXPECT (&s_rig, "2", "RPUSH popped a b");
@@ -111,7 +110,7 @@ TEST (only_a_native_push_or_take_escapes_the_default_ttl)
 
 TEST (an_explicit_ttl_applies_whether_it_is_set_before_or_after_the_mark)
 {
-    s_configure ((map_settings_t) { .ttl = S_TTL }, 4);
+    s_configure ((map_settings_t) { .ttl = S_TTL });
     RIG_EXPECT (&s_rig, "3", "RPUSH before a b*3000 c");
     s_push ("after", "a");
     rig_do (&s_rig, OP_PEXPIRE, "before", "700", "");
@@ -127,7 +126,7 @@ TEST (an_explicit_ttl_applies_whether_it_is_set_before_or_after_the_mark)
 
 TEST (a_queue_keeps_its_mark_while_all_its_jobs_are_leased)
 {
-    s_configure ((map_settings_t) { .ttl = S_TTL }, 4);
+    s_configure ((map_settings_t) { .ttl = S_TTL });
     s_push ("q", "a");
     s_receipt_t receipt = s_take ("q", "px=1000");
     ck_assert_int_eq (s_ttl ("q"), -2);
@@ -148,7 +147,7 @@ TEST (a_queue_keeps_its_mark_while_all_its_jobs_are_leased)
 
 TEST (the_mark_follows_a_rename_and_a_copy)
 {
-    s_configure ((map_settings_t) { .idle = 1000 }, 4);
+    s_configure ((map_settings_t) { .idle = 1000 });
     s_push ("q", "a");
     RIG_EXPECT (&s_rig, "2", "RPUSH q b*5000");
     ck_assert_uint_eq (rig_do (&s_rig, OP_COPY, "q", "copy", "").status, ZGRID_OK);
@@ -164,7 +163,7 @@ TEST_LOOP (idleness_and_eviction_remove_only_cached_data, 0, 3)
                                         { .max_entries = 20, .policy = MAP_POLICY_LRU },
                                         { .max_entries = 20, .policy = MAP_POLICY_S3FIFO } };
     char text[40];
-    s_configure (settings[_i], 4);
+    s_configure (settings[_i]);
     s_push ("q", "a");
     s_push ("q", "b");
     s_receipt_t receipt = s_take ("q", "px=600000");
@@ -212,7 +211,7 @@ TEST_LOOP (eviction_spares_the_state_of_a_mirror, MAP_POLICY_LRU, MAP_POLICY_S3F
 
 TEST (a_cache_that_is_full_of_queues_rejects_a_push)
 {
-    s_configure ((map_settings_t) { .max_entries = 2, .policy = MAP_POLICY_LRU }, 4);
+    s_configure ((map_settings_t) { .max_entries = 2, .policy = MAP_POLICY_LRU });
     s_push ("a", "job");
     s_push ("b", "job");
     ck_assert_uint_eq (s_update ("RPUSH", "c", "job"), ZGRID_NOMEM);
@@ -221,13 +220,13 @@ TEST (a_cache_that_is_full_of_queues_rejects_a_push)
 
 TEST (the_option_is_rejected_for_other_types)
 {
-    s_configure ((map_settings_t) { .ttl = 0 }, 4);
+    s_configure ((map_settings_t) { .ttl = 0 });
     ck_assert_uint_eq (s_update ("SADD", "set", "a"), ZGRID_MALFORMED);
 }
 
 TEST (a_table_estimates_the_bytes_of_its_queues)
 {
-    s_configure ((map_settings_t) { .ttl = 0 }, 4);
+    s_configure ((map_settings_t) { .ttl = 0 });
     s_push ("q", "a");
     for (int at = 0; at < 3000; at++) {
         rig_command (&s_rig, "RPUSH q j*200");
@@ -240,51 +239,42 @@ TEST (a_table_estimates_the_bytes_of_its_queues)
     ck_assert_uint_eq (store->queue_bytes, 0);
 }
 
-TEST (below_level_4_an_alarm_replaces_the_mark)
+//  Leaves the list as a script would have stored it.
+static void
+s_clear_ttl_flags (const char *key)
 {
-    const alarm_t *alarm = &s_rig.storage[0]->alarms.list[FINDING_QUEUE_IN_CACHE - ALARM_FIRST];
-    s_configure ((map_settings_t) { .ttl = 0 }, 3);
-    s_push ("safe", "a");
-    s_configure ((map_settings_t) { .ttl = 1000000 }, 3);
-    RIG_EXPECT (&s_rig, "1", "RPUSH list a");
-    s_take ("list", "plain");
-    ck_assert (!alarm_is_on (alarm, s_rig.moment.now));
-    s_push ("q", "a");
-    ck_assert_int_eq (s_ttl ("q"), 1000000);
-    rig_pass (&s_rig, 2 * (uint64_t) ALARM_LASTS_MS);
-    ck_assert (alarm_is_on (alarm, s_rig.moment.now));
-    ck_assert_str_eq (alarm->map, "m");
-    s_configure ((map_settings_t) { .ttl = 1000000 }, 4);
-    rig_pass (&s_rig, 1000);
-    ck_assert (!alarm_is_on (alarm, s_rig.moment.now));
-    s_push ("q", "b");
-    ck_assert_int_eq (s_ttl ("q"), -1);
+    storage_t *storage = s_rig.storage[0];
+    const entry_t *entry = map_find_entry (storage, storage->partitions, bytes_str ("m"), bytes_str (key));
+    uint8_t *head = (uint8_t *) (uintptr_t) entry_value (entry).data;
+    head[HEAD_FLAGS] &= (uint8_t) ~(HEAD_EXPLICIT_TTL | HEAD_DEFAULT_TTL);
 }
 
-TEST (a_ttl_from_below_level_4_is_kept_unless_it_could_be_the_default)
+TEST (a_ttl_of_unknown_origin_is_kept_unless_it_could_be_the_default)
 {
-    s_configure ((map_settings_t) { .ttl = S_TTL }, 3);
+    s_configure ((map_settings_t) { .ttl = S_TTL });
     RIG_EXPECT (&s_rig, "2", "RPUSH default a b");
     RIG_EXPECT (&s_rig, "2", "RPUSH longer a b");
     RIG_EXPECT (&s_rig, "2", "RPUSH shorter a b");
     rig_do (&s_rig, OP_PEXPIRE, "longer", "600000", "");
     rig_do (&s_rig, OP_PEXPIRE, "shorter", "700", "");
-    s_configure ((map_settings_t) { .ttl = S_TTL }, 4);
+    s_clear_ttl_flags ("default");
+    s_clear_ttl_flags ("longer");
+    s_clear_ttl_flags ("shorter");
     s_take ("default", "");
     s_take ("longer", "");
     s_push ("longer", "c");
     ck_assert_int_eq (s_ttl ("default"), -1);
     ck_assert_int_eq (s_ttl ("longer"), 600000);
-    s_configure ((map_settings_t) { .ttl = 0 }, 4);
+    s_configure ((map_settings_t) { .ttl = 0 });
     s_push ("shorter", "c");
     ck_assert_int_eq (s_ttl ("shorter"), 700);
 }
 
 TEST (a_default_ttl_is_dropped_even_if_the_map_no_longer_has_it)
 {
-    s_configure ((map_settings_t) { .ttl = S_TTL }, 4);
+    s_configure ((map_settings_t) { .ttl = S_TTL });
     RIG_EXPECT (&s_rig, "2", "RPUSH q a b");
-    s_configure ((map_settings_t) { .ttl = 0 }, 4);
+    s_configure ((map_settings_t) { .ttl = 0 });
     s_take ("q", "");
     ck_assert_int_eq (s_ttl ("q"), -1);
 }

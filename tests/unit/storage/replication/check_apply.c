@@ -22,7 +22,6 @@ s_open (int in_sync)
 {
     storage_config_t config = rig_config (1, 1);
     copies_open (&s_copies, 2, in_sync, &config);
-    s_copies.view->level = VIEW_LEVEL;
     copies_publish (&s_copies, -1);
     copies_run (&s_copies, 100);
 }

@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "protocol/feature.h"
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
@@ -451,15 +450,6 @@ TEST_LOOP (nothing_is_replaced_while_messages_are_lost, 0, 2)
     s_copies.cut[_i][!_i] = false;
     s_pass (3000);
     s_expect_saved_first (S_RESYNCED);
-}
-
-TEST (older_format_levels_replace_without_a_check)
-{
-    s_open (S_RESYNCED, true);
-    s_copies.view->level = FEATURE_CONTENTS_CHECK - 1;
-    s_corrupt_primary ();
-    s_replace (S_RESYNCED);
-    s_expect_replaced (S_RESYNCED);
 }
 
 TEST (truncated_batches_are_rejected)

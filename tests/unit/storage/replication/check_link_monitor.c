@@ -157,18 +157,6 @@ TEST_LOOP (a_failure_is_forgotten_when_either_member_returns, PRIMARY, THIRD)
     ck_assert_uint_eq (s_copies.asked[PEER_LINK_DOWN], reports);
 }
 
-TEST (an_older_format_level_has_no_probes)
-{
-    s_copies.view->level = 2;
-    copies_publish (&s_copies, -1);
-    s_copies.cut[PRIMARY][BACKUP] = true;
-    s_put (1);
-    copies_run (&s_copies, 3000);
-    ck_assert (!s_is_acknowledged (1));
-    ck_assert_uint_eq (s_copies.asked[PEER_LINK_DOWN], 0);
-    ck_assert_uint_gt (s_copies.asked[PEER_RECONF], 0);
-}
-
 TEST (a_backup_with_a_full_disk_declines)
 {
     storage_halt (s_copies.storage[BACKUP], HALT_FULL, s_copies.now);

@@ -1,7 +1,6 @@
 //  check_loaded_deadlines: what in-sync replicas do after a restart, if they have computed their own
 //  deadlines.
 //  SPDX-License-Identifier: MPL-2.0
-#include "protocol/feature.h"
 #include "data/journal_files/journal_block.h"
 #include "lib/copies.h"
 #include "lib/rig.h"
@@ -25,11 +24,10 @@ s_config (void)
 }
 
 static void
-s_open (int level, int kind)
+s_open (int kind)
 {
     storage_config_t config = s_config ();
     copies_open (&s_copies, 2, 2, &config);
-    s_copies.view->level = (uint8_t) level;
     copies_publish (&s_copies, -1);
     copies_run (&s_copies, 100);
     copies_ask (&s_copies, S_PRIMARY,
@@ -99,18 +97,18 @@ s_expect (bool hands_over, bool drops_backup)
 
 TEST_CASE ("loaded deadlines", .teardown = s_close, .timeout = TEST_TIMEOUT);
 
-TEST_LOOP (a_backup_with_deadlines_leaves_if_its_primary_kept_running, 0, 2 * S_KINDS)
+TEST_LOOP (a_backup_with_deadlines_leaves_if_its_primary_kept_running, 0, S_KINDS)
 {
-    s_open (_i % 2 ? VIEW_LEVEL : FEATURE_HISTORY_CHECK, _i / 2);
+    s_open (_i);
     s_restart (S_BACKUP, 5000);
     s_next_epoch ();
-    s_expect (false, _i / 2 != S_PERMANENT);
+    s_expect (false, _i != S_PERMANENT);
 }
 
-TEST_LOOP (a_primary_with_deadlines_hands_over_and_then_leaves, 0, 2 * S_KINDS)
+TEST_LOOP (a_primary_with_deadlines_hands_over_and_then_leaves, 0, S_KINDS)
 {
-    bool has_deadlines = _i / 2 != S_PERMANENT;
-    s_open (_i % 2 ? VIEW_LEVEL : FEATURE_HISTORY_CHECK, _i / 2);
+    bool has_deadlines = _i != S_PERMANENT;
+    s_open (_i);
     s_restart (S_PRIMARY, 2 * S_HOUR);
     s_next_epoch ();
     s_expect (has_deadlines, false);
@@ -122,7 +120,7 @@ TEST_LOOP (a_primary_with_deadlines_hands_over_and_then_leaves, 0, 2 * S_KINDS)
 //  The coordinator may still grant the handover, and the new primary would not wait for the old one's lease.
 TEST (a_primary_that_has_offered_its_role_does_not_lead_in_that_epoch)
 {
-    s_open (VIEW_LEVEL, S_ENTRY);
+    s_open (S_ENTRY);
     s_restart (S_PRIMARY, 5000);
     s_next_epoch ();
     s_expect (true, false);
@@ -139,7 +137,7 @@ TEST (a_primary_that_has_offered_its_role_does_not_lead_in_that_epoch)
 //  The coordinator would refuse the handover in one epoch after another.
 TEST (a_primary_that_loses_to_a_stopping_backup_gives_up_its_replica)
 {
-    s_open (VIEW_LEVEL, S_ENTRY);
+    s_open (S_ENTRY);
     s_restart (S_PRIMARY, 5000);
     s_copies.view->members[S_BACKUP].stopping = true;
     s_next_epoch ();
@@ -150,7 +148,7 @@ TEST (a_primary_that_loses_to_a_stopping_backup_gives_up_its_replica)
 TEST_LOOP (replicas_that_restart_together_stay_in_sync, 0, 2 * S_KINDS)
 {
     uint64_t downtime = _i % 2 ? 2 * S_HOUR : 5000;
-    s_open (VIEW_LEVEL, _i / 2);
+    s_open (_i / 2);
     s_restart (S_PRIMARY, downtime);
     s_restart (S_BACKUP, downtime + 1000);
     s_next_epoch ();
@@ -162,7 +160,7 @@ TEST_LOOP (the_later_deadlines_win_if_all_replicas_have_restarted, 0, 8)
 {
     int early = _i % 2;
     uint64_t step = _i / 2 % 2 ? 2 * S_HOUR : 3000;
-    s_open (VIEW_LEVEL, _i / 4 ? S_LOG_TAIL : S_ENTRY);
+    s_open (_i / 4 ? S_LOG_TAIL : S_ENTRY);
     s_restart (early, 5000 + step);
     s_restart (!early, 5000);
     s_next_epoch ();

@@ -1,6 +1,5 @@
 //  check_log_check: replicas that return from shortened disks, and those that bring back lost writes.
 //  SPDX-License-Identifier: MPL-2.0
-#include "protocol/feature.h"
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
@@ -33,11 +32,10 @@ s_put (uint64_t id, const char *key)
 }
 
 static void
-s_open (int level)
+s_open (void)
 {
     storage_config_t config = s_config ();
     copies_open (&s_copies, 2, 2, &config);
-    s_copies.view->level = (uint8_t) level;
     copies_publish (&s_copies, -1);
     copies_run (&s_copies, 100);
     s_put (1, "a");
@@ -120,35 +118,25 @@ s_record_jump (void)
     row->sealed = false;
 }
 
-static void
-s_jump_if_supported (void)
-{
-    if (s_copies.view->level < FEATURE_JOINT_JUMP) {
-        ck_assert_uint_eq (s_copies.asked[PEER_SEAL], 0);
-        return;
-    }
-    s_grant_seal ();
-    s_record_jump ();
-    s_next_epoch ();
-}
-
 TEST_CASE ("log check", .teardown = s_close, .timeout = TEST_TIMEOUT);
 
-TEST_LOOP (a_restarted_primary_serves_only_after_its_backup_has_answered, 2, VIEW_LEVEL + 1)
+TEST (a_restarted_primary_serves_only_after_its_backup_has_answered)
 {
-    s_open (_i);
+    s_open ();
     s_copies.cut[1][0] = true;
     s_restart (-1);
     ck_assert_uint_eq (s_get (0, 3), ZGRID_TRYAGAIN);
     s_copies.cut[1][0] = false;
     copies_run (&s_copies, 300);
-    s_jump_if_supported ();
+    s_grant_seal ();
+    s_record_jump ();
+    s_next_epoch ();
     ck_assert_uint_eq (s_get (0, 4), ZGRID_OK);
 }
 
-TEST_LOOP (a_primary_without_committed_entries_leaves_at_every_level, 2, VIEW_LEVEL + 1)
+TEST (a_primary_without_committed_entries_leaves)
 {
-    s_open (_i);
+    s_open ();
     copies_run (&s_copies, 1000);
     s_restart (0);
     ck_assert_uint_eq (s_get (0, 3), ZGRID_TRYAGAIN);
@@ -156,21 +144,9 @@ TEST_LOOP (a_primary_without_committed_entries_leaves_at_every_level, 2, VIEW_LE
     ck_assert_uint_eq (s_copies.asked_node, 1);
 }
 
-TEST (the_comparison_survives_an_upgrade)
-{
-    s_open (4);
-    s_copies.cut[1][0] = true;
-    s_restart (-1);
-    s_copies.view->level = VIEW_LEVEL;
-    copies_publish (&s_copies, -1);
-    s_copies.cut[1][0] = false;
-    copies_run (&s_copies, 300);
-    ck_assert_uint_eq (s_get (0, 3), ZGRID_OK);
-}
-
 TEST (a_suspect_backup_with_more_commits_stays_while_it_answers)
 {
-    s_open (VIEW_LEVEL);
+    s_open ();
     copies_run (&s_copies, 1000);
     s_copies.view->members[1].status = MEMBER_SUSPECT;
     s_restart (0);
@@ -183,7 +159,7 @@ TEST (a_suspect_backup_with_more_commits_stays_while_it_answers)
 
 TEST (the_longer_log_wins_although_its_commit_index_lags)
 {
-    s_open (VIEW_LEVEL);
+    s_open ();
     s_restart (0);
     ck_assert_uint_eq (s_get (0, 3), ZGRID_TRYAGAIN);
     ck_assert_uint_gt (s_copies.asked[PEER_HANDOVER], 0);
@@ -192,7 +168,7 @@ TEST (the_longer_log_wins_although_its_commit_index_lags)
 
 TEST (a_backup_without_committed_entries_is_removed_at_once)
 {
-    s_open (VIEW_LEVEL);
+    s_open ();
     copies_run (&s_copies, 1000);
     s_restart (1);
     s_grant_seal ();
@@ -201,7 +177,7 @@ TEST (a_backup_without_committed_entries_is_removed_at_once)
 
 TEST (a_sealed_primary_serves_nothing_and_jumps_only_once_its_log_is_committed)
 {
-    s_open (VIEW_LEVEL);
+    s_open ();
     s_restart (-1);
     s_grant_seal ();
     ck_assert_uint_eq (s_copies.asked[PEER_JUMP], 0); // No disk has synced the empty entry yet
@@ -215,7 +191,7 @@ TEST (a_sealed_primary_serves_nothing_and_jumps_only_once_its_log_is_committed)
 
 TEST (replicas_that_restart_before_they_learn_of_a_jump_still_take_it)
 {
-    s_open (VIEW_LEVEL);
+    s_open ();
     s_restart (-1);
     s_grant_seal ();
     s_record_jump ();
@@ -226,7 +202,7 @@ TEST (replicas_that_restart_before_they_learn_of_a_jump_still_take_it)
 
 TEST (a_log_of_the_same_length_from_another_tenure_does_not_take_the_jump)
 {
-    s_open (VIEW_LEVEL);
+    s_open ();
     copies_part (&s_copies)->jump = (part_jump_t) { .from = 2, .to = S_JUMP_TARGET, .tenure = 2 };
     s_restart (-1);
     for (int index = 0; index < 2; index++)
@@ -235,7 +211,7 @@ TEST (a_log_of_the_same_length_from_another_tenure_does_not_take_the_jump)
 
 TEST (an_ordinary_failover_needs_no_comparison)
 {
-    s_open (VIEW_LEVEL);
+    s_open ();
     *copies_part (&s_copies) = (part_t) { .epoch = 2, .primary = 2, .reps_count = 1, .reps = { 2 } };
     copies_publish (&s_copies, -1);
     ck_assert_uint_eq (storage_partition_state (s_copies.storage[1], 0).role, ROLE_PRIMARY);
@@ -243,7 +219,7 @@ TEST (an_ordinary_failover_needs_no_comparison)
 
 TEST_LOOP (a_former_replica_with_more_commits_takes_over, 0, 2)
 {
-    s_open (VIEW_LEVEL);
+    s_open ();
     copies_run (&s_copies, 1000);
     part_t *row = copies_part (&s_copies);
     row->reps_count = 1;
@@ -267,7 +243,7 @@ TEST_LOOP (a_former_replica_with_more_commits_takes_over, 0, 2)
 
 TEST (an_intact_primary_is_not_replaced_by_a_former_replica)
 {
-    s_open (VIEW_LEVEL);
+    s_open ();
     copies_run (&s_copies, 1000);
     copies_part (&s_copies)->reps_count = 1;
     s_restart (-1);
@@ -277,7 +253,7 @@ TEST (an_intact_primary_is_not_replaced_by_a_former_replica)
 
 TEST (a_replica_beyond_the_fork_is_rebuilt_only_once_it_is_saved)
 {
-    s_open (VIEW_LEVEL);
+    s_open ();
     copies_run (&s_copies, 1000);
     part_t *row = copies_part (&s_copies);
     row->reps_count = 1;
@@ -308,7 +284,7 @@ TEST (a_replica_beyond_the_fork_is_rebuilt_only_once_it_is_saved)
 //  The backup has the empty entry of the seal, either in its tail or committed.
 TEST_LOOP (a_backup_that_leaves_between_a_forced_fork_and_its_jump_has_not_diverged, 0, 2)
 {
-    s_open (VIEW_LEVEL);
+    s_open ();
     part_t *row = copies_part (&s_copies);
     row->primary = 2;
     row->sealed = true;
@@ -330,7 +306,7 @@ TEST_LOOP (a_backup_that_leaves_between_a_forced_fork_and_its_jump_has_not_diver
 
 TEST (a_replica_that_has_only_jumped_beyond_the_fork_has_not_diverged)
 {
-    s_open (VIEW_LEVEL);
+    s_open ();
     s_restart (-1);
     s_grant_seal ();
     s_record_jump ();

@@ -59,7 +59,6 @@ s_open (void)
 {
     storage_config_t config = s_config ();
     copies_open (&s_copies, 2, 2, &config);
-    s_copies.view->level = VIEW_LEVEL;
     s_copies.view->numbering = (numbering_t) { WRAP - RANGE, 2, BITS };
     s_copies.view->restored = 2;
     s_raise_epoch (1);

@@ -12,7 +12,6 @@
 #include "storage/maps/map.h"
 #include "storage/limits/storage_maps.h"
 #include "monitoring/statistics/stats.h"
-#include "protocol/feature.h"
 
 TEST_CASE ("all", .timeout = TEST_TIMEOUT);
 
@@ -162,7 +161,6 @@ TEST (the_order_of_messages_moves_with_its_partition)
     const publication_id_t id = { 1, 10 };
     publication_id_t found[LAST_PUBLICATIONS_WAYS];
     s_open (&copies, 0);
-    copies.view->level = FEATURE_MESSAGE_ORDER;
     //  The keys from 1,000 on belong to another partition.
     for (uint64_t key = 0; key < 1010; key++)
         last_publications_add (&copies.storage[0]->publications, key >= 1000, bytes_of (&key, sizeof key),
@@ -236,13 +234,12 @@ s_request (const copies_t *copies, uint64_t id)
 }
 
 //  One result needs many chunks, and the others exceed the limit of their session only together. Runs 1 and 2
-//  lose messages, and run 3 is at a level whose members would refuse the results.
-TEST_LOOP (results_beyond_the_usual_limits_move_with_their_sessions, 0, 4)
+//  lose messages.
+TEST_LOOP (results_beyond_the_usual_limits_move_with_their_sessions, 0, 3)
 {
     enum { COUNT = 100, LARGEST = 5 << 20, OTHERS = 40000 };
     copies_t copies;
     s_open (&copies, 0);
-    copies.view->level = _i == 3 ? FEATURE_LARGE_RESULTS - 1 : FEATURE_LARGE_RESULTS;
     uint8_t *bytes = malloc (LARGEST + COUNT);
     for (size_t at = 0; at < LARGEST + COUNT; at++)
         bytes[at] = (uint8_t) (at % 251);
@@ -272,22 +269,20 @@ TEST_LOOP (results_beyond_the_usual_limits_move_with_their_sessions, 0, 4)
                           REQUEST_KNOWN);
         complete += bytes_equal (done.result, bytes_of (bytes + id, id == 1 ? LARGEST : OTHERS));
     }
-    ck_assert_uint_eq (complete, _i == 3 ? 2 * (SESSION_RESULTS_MAX / OTHERS) : COUNT);
+    ck_assert_uint_eq (complete, COUNT);
     if (_i == 0)
         ck_assert_uint_lt (copies.streamed_bytes, (LARGEST + COUNT * OTHERS) * 101 / 100);
     free (bytes);
     copies_close (&copies);
 }
 
-TEST_LOOP (whatever_its_size_and_whatever_is_lost, 0, 2)
+TEST (whatever_its_size_and_whatever_is_lost)
 {
     static const uint64_t sizes[] = { 60, 200, 1000, 5000 };
     unsigned random = 7;
     for (size_t which = 0; which < sizeof sizes / sizeof sizes[0]; which++) {
         copies_t copies;
         s_open (&copies, sizes[which]);
-        if (_i)
-            copies.view->level = FEATURE_RESEND_PROBES;
         char map[8], key[16], value[1200];
         for (unsigned step = 0; step < 2000; step++) {
             if (step == 600)
@@ -476,7 +471,6 @@ static void
 s_begin_large (copies_t *copies, size_t value_size)
 {
     s_open (copies, 0);
-    copies->view->level = VIEW_LEVEL;
     char key[16], *value = calloc (value_size + 1, 1);
     memset (value, 'x', value_size);
     for (unsigned at = 0; at < S_DATA / value_size; at++) {

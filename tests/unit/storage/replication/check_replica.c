@@ -523,7 +523,6 @@ TEST (a_full_disk_gives_the_role_to_a_copy_that_answers)
     copies_t copies;
     storage_config_t config = s_config ();
     copies_open (&copies, 2, 2, &config);
-    copies.view->level = 2;
     copies_publish (&copies, -1);
     copies_run (&copies, 1000);
     storage_halt (copies.storage[0], HALT_FULL, copies.now);
@@ -595,7 +594,6 @@ TEST (a_hung_disk_gives_up_the_role_at_once)
     copies_t copies;
     storage_config_t config = s_config ();
     copies_open (&copies, 2, 2, &config);
-    copies.view->level = 2;
     copies_publish (&copies, -1);
     copies_run (&copies, 6000);
     storage_halt (copies.storage[0], HALT_HUNG, copies.now);

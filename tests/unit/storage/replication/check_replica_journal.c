@@ -8,7 +8,6 @@
 #include "lib/dice.h"
 #include "lib/rig.h"
 #include "lib/test.h"
-#include "protocol/feature.h"
 #include "storage/feeds/change_feed.h"
 #include "data/backup_files/snapshot_chunk.h"
 #include "cluster/health/alarm.h"
@@ -233,7 +232,6 @@ TEST (the_order_of_messages_survives_a_snapshot_and_a_restart)
     storage_config_t config = s_config (DURABLE_LATER);
     config.member = true;
     copies_open (&s_live, 1, 1, &config);
-    s_live.view->level = FEATURE_MESSAGE_ORDER;
     copies_publish (&s_live, -1);
     last_publications_add (&s_live.storage[0]->publications, 0, bytes_of (&key_hash, sizeof key_hash),
                            publication_id_bytes (&id), s_live.now);
@@ -330,7 +328,6 @@ TEST_LOOP (a_tracked_map_reports_writes_only_while_it_has_subscribers, 0, 2)
     s_open (&s_live, _i ? DURABLE_LATER : DURABLE_NOT);
     storage_t *storage = s_live.storage[0];
     s_live.gathers = true;
-    s_live.view->level = VIEW_LEVEL;
     ck_assert (view_set_map (s_live.view, &(map_settings_t) { .name = "map", .min_sync = 1, .tracking = 1 }));
     copies_publish (&s_live, 0);
     storage_feed (storage, feed);
@@ -541,7 +538,6 @@ TEST (a_backup_with_too_many_maps_is_refused_before_it_is_logged)
     copies_open (&s_live, 1, 1, &config);
     s_use_map (10, false); // Two empty maps, which can give up their names
     s_use_map (11, false);
-    s_live.view->level = 2;
     s_live.view->restoring = 2 | VIEW_EMPTIED;
     copies_publish (&s_live, 0);
     size_t before = s_live.journal[0].size;
@@ -564,7 +560,6 @@ TEST (clients_forget_what_they_know_when_a_backup_is_restored)
     storage_feed (s_live.storage[0], feed);
     storage_feed_all (s_live.storage[0], true);
     s_get (&s_live, 1, "a");
-    s_live.view->level = 2;
     s_live.view->restoring = 2;
     s_live.view->restored = 2;
     copies_part (&s_live)->epoch = 2;
@@ -580,7 +575,6 @@ TEST (a_failed_disk_gives_the_role_away_at_once)
     storage_config_t config = s_config (DURABLE_ALWAYS);
     config.member = true;
     copies_open (&s_live, 2, 2, &config);
-    s_live.view->level = 2;
     copies_publish (&s_live, -1);
     copies_run (&s_live, 1000);
     storage_halt (s_live.storage[0], HALT_FAILED, s_live.now);

@@ -149,7 +149,6 @@ s_open_members (void)
 {
     storage_config_t config = s_config ();
     copies_open (&s_copies, 2, 2, &config);
-    s_copies.view->level = 2;
     for (int at = 0; at < 2; at++)
         s_copies.view->members[at].generation = (uint64_t) 1024 << MEMBER_STARTS_SHIFT | 1;
     copies_publish (&s_copies, -1);
@@ -384,12 +383,11 @@ TEST (a_learner_joins_only_after_the_primary_has_synced_its_jump)
     }
 }
 
-TEST (a_backup_that_is_ahead_takes_over_unless_an_older_format_shows_only_a_jump)
+TEST (a_backup_that_is_ahead_takes_over_unless_it_has_only_jumped)
 {
     storage_config_t config = s_config ();
     for (uint64_t entries = 0; entries < 2; entries++) {
         copies_open_settled (&s_copies, 2, 2, &config);
-        s_copies.view->level = 4;
         journal_record_t jump = { .what = JOURNAL_BEGINS,
                                   .number = (UINT64_C (2) << 40) + entries,
                                   .count = JOURNAL_BEGINS_EMPTY };

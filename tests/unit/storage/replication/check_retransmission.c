@@ -126,16 +126,6 @@ TEST_LOOP (steady_writes_do_not_postpone_a_resend, 0, 3)
     s_check_committed (1);
 }
 
-TEST_LOOP (a_replica_of_an_earlier_release_need_not_report_a_gap, 0, 3)
-{
-    s_copies.view->level = 4;
-    copies_publish (&s_copies, -1);
-    s_put (1, s_sizes[_i]);
-    copies_lose (&s_copies);
-    copies_run (&s_copies, 300);
-    s_check_committed (1);
-}
-
 //  ------------------------------------------------------------------------------------------------
 //  Failed allocations
 
@@ -161,14 +151,10 @@ s_step_with_failure (int *countdown, int repeats)
     }
 }
 
-//  The matrix: three sizes, with and without gap reports, and the first eight messages that need memory.
-TEST_LOOP (a_write_survives_a_failed_allocation_at_the_backup, 0, 48)
+//  The matrix: three sizes, and the first eight messages that need memory.
+TEST_LOOP (a_write_survives_a_failed_allocation_at_the_backup, 0, 24)
 {
-    if (_i / 3 % 2) {
-        s_copies.view->level = 4;
-        copies_publish (&s_copies, -1);
-    }
-    int countdown = _i / 6;
+    int countdown = _i / 3;
     s_put (1, s_sizes[_i % 3]);
     for (int step = 0; step < 100; step++)
         s_step_with_failure (&countdown, 0);

@@ -10,7 +10,6 @@
 #include "storage/maps/map.h"
 #include "storage/limits/storage_maps.h"
 #include "monitoring/statistics/stats.h"
-#include "protocol/feature.h"
 
 #define S_KEYS 200
 #define S_HOUR 3600000
@@ -394,17 +393,6 @@ TEST (an_operator_can_choose_only_among_replicas_that_differ)
     ck_assert_uint_eq (s_request ("keep m1"), ZGRID_MISMATCH);
     copies_run (&s_copies, 100);
     ck_assert (s_copies.asked[PEER_DROP_REPLICA] && s_copies.asked_node == 2);
-}
-
-TEST (older_format_levels_compare_nothing)
-{
-    storage_config_t config = rig_config (1, 1);
-    copies_open (&s_copies, 2, 2, &config);
-    s_copies.view->level = FEATURE_VERIFY - 1;
-    copies_publish (&s_copies, -1);
-    copies_run (&s_copies, 2 * VERIFIER_RECHECK_MS);
-    ck_assert_uint_eq (s_request ("0"), ZGRID_BADOP);
-    ck_assert_ptr_null (s_copies.storage[0]->replication->verifier);
 }
 
 TEST (malformed_messages_are_rejected)

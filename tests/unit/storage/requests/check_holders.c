@@ -1,25 +1,21 @@
 //  check_holders: when holders are recorded, and who may see them.
 //  SPDX-License-Identifier: MPL-2.0
 #include "lib/test.h"
-#include "protocol/feature.h"
 #include "protocol/security/users.h"
 #include "storage/requests/holders.h"
 
 TEST_CASE ("holders", .timeout = TEST_TIMEOUT);
 
-TEST_LOOP (holders_are_recorded_only_from_their_format_level_on, FEATURE_HOLDERS - 1, FEATURE_HOLDERS + 1)
+TEST (a_grant_and_a_renewal_both_record_a_holder)
 {
-    static view_t view;
     static storage_t storage;
-    view.level = (uint32_t) _i;
-    storage.cluster.view = &view;
     request_batch_t batch = { .origin = NULL };
     const op_context_t call = { .storage = &storage, .batch = &batch, .moment.now = 1 };
     origin_room_t room;
     holder_t first = holders_identify (&call, &room),
              renewed = holders_renew (&call, &(lock_t) { .token = 1 }, &room);
-    ck_assert_int_eq (holder_is_known (&first), _i == FEATURE_HOLDERS);
-    ck_assert_int_eq (holder_is_known (&renewed), _i == FEATURE_HOLDERS);
+    ck_assert (holder_is_known (&first));
+    ck_assert (holder_is_known (&renewed));
 }
 
 TEST (the_lock_permission_reveals_locks_but_no_kept_entries)

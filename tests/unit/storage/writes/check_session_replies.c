@@ -4,7 +4,6 @@
 #include "lib/rig.h"
 #include "lib/test.h"
 #include "data/partition/session_table.h"
-#include "protocol/feature.h"
 #include "storage/feeds/snapshot_reader.h"
 #include "storage/limits/sessions.h"
 
@@ -204,17 +203,6 @@ TEST_LOOP (replicas_get_the_values_that_a_transaction_removes, 0,
     ck_assert_int_eq (s_holds_value (1), s_transactions[_i].is_copied);
     ck_assert_int_eq (s_copies.storage[1]->large_results.sheddable > 0, s_transactions[_i].is_copied);
     buf_clear (&records);
-}
-
-//  Older members would neither copy such a result nor free it.
-TEST (a_cluster_that_is_not_upgraded_yet_drops_a_removed_value)
-{
-    storage_config_t config = rig_config (1, 1);
-    copies_open (&s_copies, 2, 2, &config);
-    s_copies.view->level = FEATURE_WHOLE_RESULTS - 1;
-    copies_publish (&s_copies, -1);
-    s_remove_large_value ();
-    ck_assert (copies_reply (&s_copies, 2)->dropped);
 }
 
 TEST (a_large_backlog_keeps_popped_elements_while_memory_is_plentiful)
