@@ -16,7 +16,7 @@ TEST (a_head_says_what_a_file_is)
     uint8_t file[JOURNAL_HEAD];
     journal_head_t read;
     journal_head_encode (&s_head, file);
-    ck_assert_int_eq (memcmp (file, "ZGRIDSTO\1\0\10\0\0\0\0\0", 16), 0);
+    ck_assert_int_eq (memcmp (file, "ZGRIDSTO\1\0\11\0\0\0\0\0", 16), 0);
     ck_assert_int_eq (journal_head_decode (&read, JOURNAL_FOLDER, bytes_of (file, sizeof file)),
                       JOURNAL_SOUND);
     ck_assert_uint_eq (read.folder, s_head.folder);

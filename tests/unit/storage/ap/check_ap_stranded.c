@@ -4,6 +4,7 @@
 
 #include "lib/ap_net.h"
 #include "lib/test.h"
+#include "storage/ap/ap_impl.h"
 
 TEST_CASE ("ap_stranded", .timeout = TEST_TIMEOUT);
 
@@ -103,7 +104,11 @@ TEST (a_share_without_entries_is_not_stranded)
     ck_assert_uint_eq (ap_net_ask (BACKUP, OP_DEL, "late", value_nil (), NULL).status, ZGRID_OK);
     s_remove_backup (true);
     ck_assert (s_stays_stranded (5000));
-    ck_assert (!s_stays_stranded (2 * AP_GRACE));
+    ck_assert_uint_eq (ap_net.nodes[BACKUP].ap->stranded, 1);
+    ap_net_run (2 * AP_GRACE);
+    ck_assert_uint_eq (ap_net.nodes[BACKUP].ap->stranded, 0);
+    ap_net_cut (PRIMARY, BACKUP, false); // Until now, its pings were late
+    ck_assert (!s_stays_stranded (5000));
     ap_net_stop ();
 }
 

@@ -267,7 +267,8 @@ TEST (nothing_is_sent_if_nothing_was_written)
     s_restart (0);
     s_learn (0);
     ck_assert_uint_eq (s_copies.streamed, 0);
-    s_set_row (2, 0, 0); // It drops its copy
+    copies_return (&s_copies, 0, s_read_back (0, 0)); // It returns with an empty disk
+    s_set_row (2, 0, 0);
     s_pass (50);
     ck_assert_uint_eq (s_learn (0), 200);
     s_restart (0);
@@ -288,23 +289,24 @@ TEST (nor_if_it_was_stopped_right_after_a_write)
     copies_close (&s_copies);
 }
 
-//  Both have lost the end of their logs, and the same number stands for different writes.
+//  A migration would find this in its contents check first, so the test compares the sums directly.
 TEST (another_value_under_the_same_version_is_replaced)
 {
     s_open (0, 300);
-    storage_t *primary = s_read_back (0, s_copies.journal[0].size);
-    storage_t *backup = s_read_back (1, s_copies.journal[1].size);
-    s_write (OP_PUT, 5, "one value");
-    s_pass (2000);
-    copies_return (&s_copies, 0, primary);
-    copies_return (&s_copies, 1, backup);
-    s_set_row (1, 2, 0); // Alone in the set it would go on with other numbers
-    s_pass (50);
-    s_restart (1);
-    s_write (OP_PUT, 5, "another");
-    for (unsigned number = 0; number < 20; number++)
-        s_write (OP_PUT, 8, "changed");
-    s_learn (1);
+    storage_t *primary = s_copies.storage[0], *backup = s_copies.storage[1];
+    const entry_t *entry = map_find_entry (primary, primary->partitions, bytes_str ("first"),
+                                           bytes_str ("key6"));
+    *(uint8_t *) (uintptr_t) entry_value (entry).data = 'A';
+    range_sums_t sent, received = { .since = primary->partitions->sequence };
+    buf_t sums = BUF_INIT, removal = BUF_INIT;
+    ck_assert (range_sums_begin (&sent, primary, primary->partitions, received.since, 0));
+    range_sums_write (&sent, primary, primary->partitions, 0, 65536, &sums);
+    ck_assert (range_sums_compare (&received, backup, backup->partitions, buf_bytes (&sums), &removal));
+    ck_assert (range_sums_done (&received));
+    range_sums_end (&sent);
+    range_sums_end (&received);
+    buf_clear (&sums);
+    buf_clear (&removal);
     ck_assert_uint_eq (storage_stats (s_copies.storage[1])->ranges_replaced, 1);
     copies_close (&s_copies);
 }

@@ -529,7 +529,7 @@ TEST (tokens_grow_across_the_loss_of_all_data)
     s_lock (&copies, 1, 2, 2, 20000, 0);
     copies_run (&copies, 20);
     ck_assert_uint_gt (s_token (&copies, 2), token);
-    ck_assert_uint_eq (s_token (&copies, 2) >> LOCK_COUNT_BITS, 2);
+    ck_assert_uint_ge (s_token (&copies, 2), LOCK_CLOCK_BASE);
     copies_close (&copies);
 }
 

@@ -256,9 +256,15 @@ TEST (a_copy_keeps_entries_whose_times_others_reckon_differently)
     copies_part (&s_copies)->epoch++;
     copies_publish (&s_copies, -1);
     s_pass (500);
+    ck_assert_uint_gt (s_copies.asked[PEER_SEAL], 0);
+    uint64_t last = storage_partition_state (s_copies.storage[0], 0).last;
+    copies_part (&s_copies)->sealed = true;
+    s_set_row (0, 2);
     bytes_t added = bytes_after (buf_bytes (&s_copies.journal[1]), before);
-    for (journal_record_t record; journal_record_next (&record, &added);) // At most a commit index
-        ck_assert (record.what == JOURNAL_ENTRIES && record.count == 0 && record.body.size == 0);
+    //  Only commit indexes and the empty entry of the seal are new.
+    for (journal_record_t record; journal_record_next (&record, &added);)
+        ck_assert (record.what == JOURNAL_ENTRIES
+                   && (record.count ? record.number == last + 1 : record.body.size == 0));
     ck_assert_uint_eq (added.size, 0);
     ck_assert_uint_eq (storage_partition_state (s_copies.storage[1], 0).commit,
                        storage_partition_state (s_copies.storage[0], 0).last);
@@ -305,6 +311,7 @@ TEST (a_head_start_has_nothing_that_was_not_committed)
     storage_t *learner = s_read_back (1);
     copies_return (&s_copies, 0, primary);
     copies_return (&s_copies, 1, learner);
+    s_copies.view->copies = 1; // Otherwise the primary would wait for the coordinator to record a fork
     s_set_row (0, 1);
     s_put (0, 3, "b", "3");
     s_pass (100);
@@ -383,7 +390,7 @@ TEST (a_learner_joins_only_after_the_primary_has_synced_its_jump)
     }
 }
 
-TEST (a_backup_that_is_ahead_takes_over_unless_it_has_only_jumped)
+TEST (a_backup_that_is_ahead_takes_over_even_if_it_has_only_jumped)
 {
     storage_config_t config = s_config ();
     for (uint64_t entries = 0; entries < 2; entries++) {
@@ -399,13 +406,10 @@ TEST (a_backup_that_is_ahead_takes_over_unless_it_has_only_jumped)
         s_put (0, 1, "a", "1");
         s_run_syncing (0);
         s_run_syncing (1);
-        if (entries)
-            ck_assert_uint_eq (copies_reply (&s_copies, 1)->status, ZGRID_TRYAGAIN);
-        else
-            ck_assert_ptr_null (copies_reply (&s_copies, 1));
+        ck_assert_uint_eq (copies_reply (&s_copies, 1)->status, ZGRID_TRYAGAIN);
         copies_run (&s_copies, 30000);
-        ck_assert_uint_eq (s_copies.asked_node, entries ? 1 : 2);
-        ck_assert_int_eq (s_copies.asked[PEER_DROP_REPLICA] > 0, entries == 0);
+        ck_assert_uint_eq (s_copies.asked_node, 1);
+        ck_assert_uint_eq (s_copies.asked[PEER_DROP_REPLICA], 0);
         copies_close (&s_copies);
     }
 }
