@@ -92,7 +92,7 @@ libzgrid_core_la_SOURCES += \
     src/core/redis/blocking/blocking.c src/core/redis/blocking/celery_results.c src/core/redis/blocking/delivery.c \
     src/core/redis/commands/cmd_bitfield.c src/core/redis/commands/cmd_bits.c src/core/redis/commands/cmd_blocking.c \
     src/core/redis/commands/cmd_collection.c src/core/redis/commands/cmd_combine.c src/core/redis/commands/cmd_command.c \
-    src/core/redis/commands/cmd_expire.c src/core/redis/commands/cmd_generic.c src/core/redis/commands/cmd_hash.c \
+    src/core/redis/commands/cmd_expire.c src/core/redis/commands/cmd_generic.c \
     src/core/redis/commands/cmd_lcs.c src/core/redis/commands/cmd_many.c src/core/redis/commands/cmd_olric.c \
     src/core/redis/commands/cmd_scan.c src/core/redis/commands/cmd_sort.c src/core/redis/commands/cmd_string.c \
     src/core/redis/commands/cmd_xgroup.c src/core/redis/commands/cmd_xread.c src/core/redis/commands/combined.c \

@@ -30,6 +30,7 @@ redis_rig_config (void)
         .requests_max = 4096,
         .input_max = 1u << 20,
         .memory_max = 1u << 30,
+        .transaction_bytes = 1u << 30,
         .window_records = 8192,
         .window_bytes = 4u << 20,
         .deadline = 5000,
@@ -313,12 +314,11 @@ redis_rig_close (redis_rig_t *self)
 }
 
 void
-redis_rig_set_view (redis_rig_t *self, uint64_t version, uint8_t level, uint32_t members)
+redis_rig_set_view (redis_rig_t *self, uint64_t version, uint32_t members)
 {
     view_t *view = view_new (redis_rig_config ().partitions);
     ck_assert_ptr_nonnull (view);
     view->version = version;
-    view->level = level;
     view->members = mem_alloc_zero (members, sizeof (member_t));
     for (; view->members_count < members; view->members_count++)
         view->members[view->members_count].id = 1 + view->members_count;

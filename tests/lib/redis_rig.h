@@ -55,7 +55,7 @@ redis_rig_close (redis_rig_t *self);
 
 //  Gives the gateway a view with the members 1, 2 and so on.
 void
-redis_rig_set_view (redis_rig_t *self, uint64_t version, uint8_t level, uint32_t members);
+redis_rig_set_view (redis_rig_t *self, uint64_t version, uint32_t members);
 
 //  Gives the gateway the users in this text, which replace *users_p. The caller destroys the last ones.
 void

@@ -70,7 +70,7 @@ def keep_expiry_in_sandbox(client):
 
 
 def store_hash_lookalikes(client):
-    """Release 0.2 stored a hash as a mark, and then the sizes and bytes of each field."""
+    """A hash in a string is a mark, and then the sizes and bytes of each field."""
     mark = b"\xffhash\x00\x01\n"
     field = struct.pack("<II", 1, 2000) + b"f" + b"v" * 2000
     for value in mark, mark + b"text", mark + field[:-1], mark + field + b"more":

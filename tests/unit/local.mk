@@ -317,7 +317,6 @@ CORE_TESTS += tests/unit/redis/check_cmd_collection
 CORE_TESTS += tests/unit/redis/check_cmd_command
 CORE_TESTS += tests/unit/redis/check_cmd_connection
 CORE_TESTS += tests/unit/redis/check_cmd_generic
-CORE_TESTS += tests/unit/redis/check_cmd_hash
 CORE_TESTS += tests/unit/redis/check_cmd_latency
 CORE_TESTS += tests/unit/redis/check_cmd_many
 CORE_TESTS += tests/unit/redis/check_cmd_multi

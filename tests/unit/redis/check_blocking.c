@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "protocol/released_features.h"
 #include "lib/redis_rig.h"
 #include "lib/test.h"
 #include "monitoring/statistics/stats.h"
@@ -14,19 +13,19 @@
 static redis_rig_t s_rig;
 
 static void
-s_open (uint64_t lease, uint8_t level)
+s_open (uint64_t lease)
 {
     gateway_config_t config = redis_rig_config ();
     config.pop_lease = lease;
     redis_rig_open (&s_rig, &config);
     s_rig.parks = true;
-    redis_rig_set_view (&s_rig, 1, level, 1);
+    redis_rig_set_view (&s_rig, 1, 1);
 }
 
 static void
 s_set_up (void)
 {
-    s_open (S_LEASE, FEATURE_TICKETS);
+    s_open (S_LEASE);
 }
 
 static void
@@ -68,10 +67,10 @@ s_leases (void)
 
 TEST_CASE ("blocking", .setup = s_set_up, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
 
-TEST_LOOP (clients_are_served_in_the_order_of_their_arrival, 0, 4)
+TEST_LOOP (clients_are_served_in_the_order_of_their_arrival, 0, 2)
 {
     redis_rig_close (&s_rig);
-    s_open (_i % 2 ? S_LEASE : 0, _i < 2 ? FEATURE_TICKETS : FEATURE_COLLECTIONS);
+    s_open (_i ? S_LEASE : 0);
     s_send (3, "BLPOP q 0");
     s_send (1, "BLPOP other q 0");
     s_send (2, "BRPOP q 0");
@@ -382,7 +381,7 @@ TEST (a_wait_can_be_interrupted)
 TEST_LOOP (a_removal_waits_for_the_blocked_client_and_keeps_its_place_in_the_pipeline, 0, 2)
 {
     redis_rig_close (&s_rig);
-    s_open (_i ? S_LEASE : 0, FEATURE_TICKETS);
+    s_open (_i ? S_LEASE : 0);
     s_send (1, "BLPOP q 0");
     s_send (2, "RPUSH q a b\r\nDEL q\r\nRPUSH q c\r\nLLEN q");
     s_pass (20);

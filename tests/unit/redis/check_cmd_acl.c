@@ -177,6 +177,8 @@ s_write_secret (void)
     buf_t json = BUF_INIT;
     key_event_encode (&change, &source, &json);
     s_publish ("czgrid.events.default", "zgrid.events.default", buf_bytes (&json));
+    s_publish ("c" KEY_EVENT_TRACKING_CHANNEL "default", KEY_EVENT_TRACKING_CHANNEL "default",
+               buf_bytes (&json));
     buf_clear (&json);
 }
 

@@ -4,11 +4,11 @@
 #include <stdio.h>
 #include <zgrid_error.h>
 
-#include "protocol/feature.h"
 #include "data/collections/collection.h"
+#include "data/collections/small_hash.h"
 #include "lib/redis_rig.h"
 #include "lib/test.h"
-#include "protocol/topic.h"
+#include "redis/connection/multi.h"
 #include "redis/scripting/batch_format.h"
 #include "storage/maps/map.h"
 #include "monitoring/statistics/stats.h"
@@ -111,36 +111,27 @@ TEST (renamed_and_copied_collections_are_independent)
 
 TEST (a_small_hash_is_converted_by_its_first_write)
 {
-    static const redis_line_t before[] = {
-        { "HSET h a 1 b 2", ":2" },
-        { "PEXPIRE h 9000", ":1" },
-        { "LPUSH l a", "-ERR hashes, lists, sets, sorted sets and streams need format level 3; "
-                       "run `zgrid upgrade finish`" },
-    };
-    static const redis_line_t after[] = {
-        { "TYPE h", "+hash" },
-        { "HGET h b", "$1\r\n2" },
-        { "LPUSH h a", S_WRONG_TYPE },
-        { "HINCRBY h a 4", ":5" },
-        { "HGETALL h", "*4\r\n$1\r\na\r\n$1\r\n5\r\n$1\r\nb\r\n$1\r\n2" },
-        { "APPEND h x", S_WRONG_TYPE },
-        { "PTTL h", ":9000" },
-    };
-    redis_rig_set_view (&s_rig, 1, 2, 1);
-    REDIS_PLAY (&s_rig, before);
-    redis_rig_set_view (&s_rig, 2, 3, 1);
-    REDIS_PLAY (&s_rig, after);
-}
-
-TEST (consumer_groups_need_format_level_4)
-{
     static const redis_line_t lines[] = {
-        { "XGROUP CREATE s g $ MKSTREAM",
-          "-ERR consumer groups need format level 4; run `zgrid upgrade finish`" },
-        { "EXISTS s", ":0" },
+        { "PEXPIRE h 9000", ":1" },     { "TYPE h", "+hash" },
+        { "HGET h b", "$1\r\n2" },      { "LPUSH h a", S_WRONG_TYPE },
+        { "HINCRBY h a 4", ":5" },      { "HGETALL h", "*4\r\n$1\r\na\r\n$1\r\n5\r\n$1\r\nb\r\n$1\r\n2" },
+        { "APPEND h x", S_WRONG_TYPE }, { "PTTL h", ":9000" },
     };
-    redis_rig_set_view (&s_rig, 1, 3, 1);
+    const bytes_t key = bytes_str ("h");
+    buf_t hash = BUF_INIT, body = BUF_INIT, out = BUF_INIT;
+    buf_add (&hash, SMALL_HASH_MARK, SMALL_HASH_MARK_SIZE);
+    small_hash_add (&hash, bytes_str ("a"), bytes_str ("1"));
+    small_hash_add (&hash, bytes_str ("b"), bytes_str ("2"));
+    const value_t value = value_bytes (buf_bytes (&hash));
+    wire_begin (&body);
+    wire_request (&body, 1, OP_PUT, bytes_str (s_rig.config.map), &key, &value, NULL);
+    request_batch_t batch = { .moment = s_rig.moment };
+    ck_assert (wire_open (buf_bytes (&body), &batch.reader));
+    storage_batch (s_rig.storage, &batch, &out, SIZE_MAX);
     REDIS_PLAY (&s_rig, lines);
+    buf_clear (&hash);
+    buf_clear (&body);
+    buf_clear (&out);
 }
 
 TEST (commands_that_are_left_out_say_so)
@@ -152,47 +143,20 @@ TEST (commands_that_are_left_out_say_so)
     REDIS_PLAY (&s_rig, lines);
 }
 
-#define S_NEEDS_LEVEL_5(form) "-ERR " form " needs format level 5; run `zgrid upgrade finish`"
-
-TEST (newer_forms_need_format_level_5)
+TEST (forms_from_after_redis_7_0_are_accepted)
 {
-    static const redis_line_t before[] = {
-        { "ZRANK z a WITHSCORE", S_NEEDS_LEVEL_5 ("WITHSCORE") },
-        { "ZREVRANK z a WITHSCORE", S_NEEDS_LEVEL_5 ("WITHSCORE") },
-        { "HSCAN h 0 COUNT 5 NOVALUES", S_NEEDS_LEVEL_5 ("NOVALUES") },
-        { "ZSCAN z 0 NOSCORES", S_NEEDS_LEVEL_5 ("NOSCORES") },
-        { "SET k new IFEQ old", S_NEEDS_LEVEL_5 ("IFEQ") },
-        { "XREAD STREAMS x +", S_NEEDS_LEVEL_5 ("the ID +") },
-        { "BITCOUNT k 1", S_NEEDS_LEVEL_5 ("BITCOUNT without an end") },
+    static const redis_line_t lines[] = {
+        { "ZRANK z a WITHSCORE", "*-1" },
+        { "SET k new IFEQ old", "$-1" },
         { "HSCAN h 0 MATCH NOVALUES", "*2\r\n$1\r\n0\r\n*0" },
         { "XREAD STREAMS + 0", "*-1" },
     };
-    static const redis_line_t after[] = { { "ZRANK z a WITHSCORE", "*-1" }, { "SET k new IFEQ old", "$-1" } };
-    redis_rig_set_view (&s_rig, 1, 4, 1);
-    REDIS_PLAY (&s_rig, before);
-    redis_rig_set_view (&s_rig, 2, 5, 1);
-    REDIS_PLAY (&s_rig, after);
+    REDIS_PLAY (&s_rig, lines);
 }
 
-TEST (long_channel_names_need_format_level_5)
+TEST (sorted_sets_are_intersected_and_sorted)
 {
-    static const char *const verbs[] = { "SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE", "PUBLISH", "SPUBLISH" };
-    redis_rig_set_view (&s_rig, 1, 4, 1);
-    for (size_t at = 0; at < sizeof verbs / sizeof verbs[0]; at++) {
-        char line[300];
-        snprintf (line, sizeof line, "%s %0256d text", verbs[at], 0);
-        redis_rig_words (&s_rig, line, "-ERR " TOPIC_TOO_EARLY);
-    }
-}
-
-TEST (sorting_needs_format_level_4)
-{
-    static const char too_early[] = "-ERR this command needs format level 4; run `zgrid upgrade finish`";
     s_do ("ZADD a 1 x 2 y");
-    redis_rig_set_view (&s_rig, 1, 3, 1);
-    redis_rig_words (&s_rig, "ZUNIONSTORE b 1 a", too_early);
-    redis_rig_words (&s_rig, "SORT a ALPHA", too_early);
-    redis_rig_set_view (&s_rig, 2, 4, 1);
     redis_rig_words (&s_rig, "ZINTERCARD 2 a a", ":2");
     redis_rig_words (&s_rig, "SORT a ALPHA DESC LIMIT 0 1", "*1\r\n$1\r\ny");
 }
@@ -207,7 +171,7 @@ TEST (a_watched_collection_aborts_a_transaction)
 
 TEST (a_transaction_at_the_primary_copies_into_the_right_database)
 {
-    redis_rig_set_view (&s_rig, 1, FEATURE_BATCHES, 3);
+    redis_rig_set_view (&s_rig, 1, 3);
     s_do ("SELECT 3");
     s_do ("RPUSH {t}a x y");
     s_do ("MULTI\r\nCOPY {t}a {t}b DB 0\r\nLMOVE {t}a {t}c LEFT LEFT\r\nEXEC");
@@ -242,7 +206,7 @@ TEST (a_run_from_a_client_cannot_write_to_another_map)
 //  EXPIRE NX fails because of the map's default TTL.
 TEST_LOOP (a_job_whose_change_fails_at_the_primary_does_not_run_again, 0, 2)
 {
-    redis_rig_set_view (&s_rig, 1, FEATURE_BATCHES, 3);
+    redis_rig_set_view (&s_rig, 1, 3);
     s_do ("RPUSH {t}a x y z");
     map_find (s_rig.storage, bytes_str (s_rig.config.map))->ttl = 100000;
     s_do ("MULTI");
@@ -274,16 +238,14 @@ TEST_LOOP (joined_moves_happen_once_if_their_leader_disconnects, 0, 3)
     redis_rig_words (&s_rig, "LLEN b", has_moved ? ":4" : ":3");
 }
 
-//  The rig's gateway behaves like one at format level 3.
-TEST (without_slices_too_large_a_commit_is_refused_whole)
+TEST (a_commit_above_transaction_bytes_is_refused_whole)
 {
-    char fill[64];
-    snprintf (fill, sizeof fill, "SETRANGE {t}s %u x", (unsigned) s_rig.config.value_max - 1);
+    gateway_config_t config = redis_rig_config ();
+    config.transaction_bytes = 1u << 20;
+    redis_rig_close (&s_rig);
+    redis_rig_open (&s_rig, &config);
     s_do ("RPUSH {t}a x\r\nMULTI\r\nLMOVE {t}a {t}b LEFT LEFT");
-    s_do (fill);
-    s_do (fill);
-    redis_rig_words (&s_rig, "EXEC",
-                     "-EXECABORT Transaction discarded because of: "
-                     "ERR the changes and messages of a script are larger than limits.value_max");
-    redis_rig_words (&s_rig, "EXISTS {t}b {t}s", ":0");
+    s_do ("SETRANGE {t}s 700000 x\r\nSETRANGE {t}u 700000 x");
+    redis_rig_words (&s_rig, "EXEC", "-EXECABORT Transaction discarded because of: " MULTI_TOO_LARGE);
+    redis_rig_words (&s_rig, "EXISTS {t}b {t}s {t}u", ":0");
 }

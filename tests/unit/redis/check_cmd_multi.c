@@ -38,7 +38,7 @@ s_other (const char *line)
 static void
 s_lead_cluster (void)
 {
-    redis_rig_set_view (&s_rig, 1, VIEW_LEVEL, 3);
+    redis_rig_set_view (&s_rig, 1, 3);
     view_t *view = s_rig.gateway->context.view;
     s_rig.gateway->context.config.node = 1;
     for (uint32_t at = 0; at < view->partitions; at++)
@@ -298,16 +298,6 @@ TEST (a_missing_key_that_came_and_went_has_changed)
         }
 }
 
-//  The last view of a member that leaves comes in the format of level 1.
-TEST (a_level_that_was_reached_stays)
-{
-    redis_rig_set_view (&s_rig, 1, 1, 3);
-    redis_rig_words (&s_rig, "MSETNX a 1 b 2", "-CROSSSLOT Keys in request don't hash to the same slot");
-    redis_rig_set_view (&s_rig, 2, 2, 3);
-    redis_rig_set_view (&s_rig, 3, 1, 2);
-    redis_rig_words (&s_rig, "MSETNX a 1 b 2", ":1");
-}
-
 //  How many records the gateway sends at once for these pipelined commands.
 static uint64_t
 s_sent_at_once (const char *lines)
@@ -366,7 +356,7 @@ TEST (a_pipeline_stays_behind_a_key_that_was_locked_unnoticed)
     redis_rig_send (&s_rig, 1, bytes_str ("SET before 1\r\nSET b 2\r\nSET after 3\r\n"));
     redis_rig_pass (&s_rig, 10);
     redis_rig_words (&s_rig, "MGET before after", "*2\r\n$1\r\n1\r\n$-1");
-    redis_rig_set_view (&s_rig, 1, VIEW_LEVEL, 1); // The resolver now finds the abandoned locks
+    redis_rig_set_view (&s_rig, 1, 1); // The resolver now finds the abandoned locks
     redis_rig_pass (&s_rig, RESOLVER_RETRY_MS);
     redis_rig_pass (&s_rig, 10);
     redis_rig_words (&s_rig, "MGET b after", "*2\r\n$1\r\n2\r\n$1\r\n3");
@@ -375,7 +365,7 @@ TEST (a_pipeline_stays_behind_a_key_that_was_locked_unnoticed)
 TEST (intents_of_an_earlier_start_are_resolved_at_once)
 {
     s_lock_keys_elsewhere ();
-    redis_rig_set_view (&s_rig, 1, VIEW_LEVEL, 1);
+    redis_rig_set_view (&s_rig, 1, 1);
     redis_rig_says (&s_rig, "GET b\r\n", "");
     redis_rig_pass (&s_rig, RESOLVER_RETRY_MS);
     redis_rig_pass (&s_rig, 10);
@@ -472,49 +462,6 @@ TEST (cluster_clients_have_all_keys_in_one_slot)
 //  ------------------------------------------------------------------------------------------------
 //  Bounds
 
-#define TOO_MANY                                                                                             \
-    "ERR a transaction or script is limited to 1,024 keys or commands until `zgrid upgrade finish`"
-
-//  Members of the previous release refuse larger transactions.
-TEST (as_much_is_queued_as_there_may_be)
-{
-    enum { MOST = 1024 };
-    static const char cross[] = "-" TOO_MANY;
-    buf_t request = BUF_INIT, reply = BUF_INIT;
-    char text[64];
-    redis_rig_set_view (&s_rig, 1, 2, 3);
-    redis_rig_words (&s_rig, "MULTI", "+OK");
-    for (int at = 0; at < MOST; at++)
-        redis_rig_words (&s_rig, "INCR n", "+QUEUED");
-    buf_add (&reply, "*1024\r\n", 7);
-    for (int at = 1; at <= MOST; at++)
-        buf_add (&reply, text, (size_t) snprintf (text, sizeof text, ":%d\r\n", at));
-    buf_add (&reply, "", 1);
-    redis_rig_says (&s_rig, "EXEC\r\n", (const char *) reply.data);
-    //  One more
-    redis_rig_words (&s_rig, "MULTI", "+OK");
-    for (int at = 0; at < MOST - 1; at++)
-        redis_rig_words (&s_rig, "INCR n", "+QUEUED");
-    redis_rig_words (&s_rig, "DEL n n", cross);
-    redis_rig_words (&s_rig, "EXEC", "-EXECABORT Transaction discarded because of previous errors.");
-    redis_rig_words (&s_rig, "GET n", "$4\r\n1024");
-    //  Two records of one command are not counted when it is queued
-    redis_rig_words (&s_rig, "MULTI", "+OK");
-    for (int at = 0; at < MOST; at++)
-        redis_rig_words (&s_rig, "GETEX n EX 100", "+QUEUED");
-    redis_rig_words (&s_rig, "EXEC", "-EXECABORT Transaction discarded because of: " TOO_MANY);
-    redis_rig_words (&s_rig, "TTL n", ":-1");
-    //  Keys that are watched
-    buf_add (&request, "WATCH", 5);
-    for (int at = 0; at <= MOST; at++)
-        buf_add (&request, text, (size_t) snprintf (text, sizeof text, " {w}%d", at));
-    buf_add (&request, "\r\n", 3);
-    redis_rig_says (&s_rig, (const char *) request.data, "-" TOO_MANY "\r\n");
-    ck_assert_uint_eq (gateway_stats (s_rig.gateway)->transactions_refused, 2);
-    buf_clear (&request);
-    buf_clear (&reply);
-}
-
 //  Sends the command once for each number below `count`, and discards the replies.
 static void
 s_repeat (const char *command, const char *prefix, unsigned count)
@@ -529,6 +476,48 @@ s_repeat (const char *command, const char *prefix, unsigned count)
                         bytes_of (request.data + at, request.size - at < 4096 ? request.size - at : 4096));
     buf_reset (&s_rig.said[0]);
     buf_clear (&request);
+}
+
+#define S_TOO_MANY "ERR a transaction or script is limited to 200,000 keys or commands; split it up"
+enum { S_MOST = 200000 };
+
+//  Sends a command with this many keys, and leaves its reply unread.
+static void
+s_send_keys (const char *command, unsigned count)
+{
+    buf_t request = BUF_INIT;
+    char text[64];
+    buf_add (
+        &request, text,
+        (size_t) snprintf (text, sizeof text, "*%u\r\n$%zu\r\n%s\r\n", count + 1, strlen (command), command));
+    for (unsigned at = 0; at < count; at++)
+        buf_add_text (&request, "$1\r\nn\r\n");
+    redis_rig_send (&s_rig, 0, buf_bytes (&request));
+    buf_clear (&request);
+}
+
+TEST (as_much_is_queued_as_there_may_be)
+{
+    redis_rig_words (&s_rig, "SET n 1", "+OK");
+    redis_rig_words (&s_rig, "MULTI", "+OK");
+    s_send_keys ("EXISTS", S_MOST - 1);
+    redis_rig_says (&s_rig, "INCR n\r\nEXEC\r\n", "+QUEUED\r\n+QUEUED\r\n*2\r\n:199999\r\n:2\r\n");
+    //  One more
+    redis_rig_words (&s_rig, "MULTI", "+OK");
+    s_send_keys ("EXISTS", S_MOST - 1);
+    redis_rig_says (&s_rig, "DEL n n\r\n", "+QUEUED\r\n-" S_TOO_MANY "\r\n");
+    redis_rig_words (&s_rig, "EXEC", "-EXECABORT Transaction discarded because of previous errors.");
+    redis_rig_words (&s_rig, "GET n", "$1\r\n2");
+    //  Two records of one command are not counted when it is queued
+    redis_rig_words (&s_rig, "MULTI", "+OK");
+    s_send_keys ("EXISTS", S_MOST - 1);
+    redis_rig_says (&s_rig, "GETEX n EX 100\r\n", "+QUEUED\r\n+QUEUED\r\n");
+    redis_rig_words (&s_rig, "EXEC", "-EXECABORT Transaction discarded because of: " S_TOO_MANY);
+    redis_rig_words (&s_rig, "TTL n", ":-1");
+    //  Keys that are watched
+    s_send_keys ("WATCH", S_MOST + 1);
+    redis_rig_says (&s_rig, "", "-" S_TOO_MANY "\r\n");
+    ck_assert_uint_eq (gateway_stats (s_rig.gateway)->transactions_refused, 2);
 }
 
 TEST (a_flush_takes_effect_in_its_place)

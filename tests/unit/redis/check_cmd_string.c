@@ -359,7 +359,7 @@ TEST_LOOP (a_value_that_was_not_kept_for_a_retry_is_not_made_up, 0, sizeof s_dro
     mp_reader_t reader;
     request_t request = { 0 };
     size_t room;
-    redis_rig_set_view (&s_rig, 1, 5, 1); // IFEQ needs this format level
+    redis_rig_set_view (&s_rig, 1, 1);
     memcpy (redis_connection_room (s_rig.talks[0], &room), commands.data, commands.size);
     redis_connection_read (s_rig.talks[0], commands.size);
     gateway_settle (s_rig.gateway);
@@ -378,7 +378,7 @@ TEST_LOOP (a_value_that_was_not_kept_for_a_retry_is_not_made_up, 0, sizeof s_dro
                    (int) said.size, (const char *) said.data);
 }
 
-TEST (bitmaps_and_hyperloglogs_need_format_level_4)
+TEST (bitmaps_and_hyperloglogs_work_on_one_key_and_on_several)
 {
     static const redis_line_t lines[] = {
         { "SETBIT a 300 1", ":0" }, { "SETBIT a 7 1", ":0" },   { "GETBIT a 7", ":1" },
@@ -386,15 +386,10 @@ TEST (bitmaps_and_hyperloglogs_need_format_level_4)
         { "PFADD h x y", ":1" },    { "PFADD h x", ":0" },      { "PFADD i y z", ":1" },
         { "PFCOUNT h i", ":3" },    { "PFMERGE h i", "+OK" },   { "PFCOUNT h", ":3" },
     };
-    redis_rig_set_view (&s_rig, 1, 3, 1);
-    for (size_t at = 0; at < sizeof lines / sizeof lines[0]; at++)
-        redis_rig_words (&s_rig, lines[at].words,
-                         "-ERR bitmaps and HyperLogLogs need format level 4; run `zgrid upgrade finish`");
-    redis_rig_set_view (&s_rig, 2, 4, 1);
     REDIS_PLAY (&s_rig, lines);
 }
 
-TEST_LOOP (parts_of_strings_are_the_same_at_the_gateway_and_at_the_primary, 4, 6)
+TEST (parts_of_strings_are_read_and_changed_at_the_primary)
 {
     static const redis_line_t lines[] = {
         { "BITFIELD a", "*0" },
@@ -413,7 +408,27 @@ TEST_LOOP (parts_of_strings_are_the_same_at_the_gateway_and_at_the_primary, 4, 6
         { "GETRANGE a 7 7", "+QUEUED" },
         { "EXEC", "*2\r\n*1\r\n:66\r\n$1\r\nB" },
     };
-    redis_rig_set_view (&s_rig, 1, (uint8_t) _i, 1);
     REDIS_PLAY (&s_rig, lines);
-    ck_assert (_i < 5 || s_rig.reads <= 1); // Only EXISTS may fetch the string
+    ck_assert (s_rig.reads <= 1); // Only EXISTS may fetch the string
+}
+
+//  A map whose name has the greatest length cannot be queried, so the gateway fetches the whole string.
+TEST (parts_of_strings_are_also_read_at_the_gateway)
+{
+    static const redis_line_t lines[] = {
+        { "BITFIELD a", "*0" },
+        { "BITFIELD a GET u8 0", "*1\r\n:0" },
+        { "GETRANGE a 0 -1", "$0\r\n" },
+        { "SET a xyAC", "+OK" },
+        { "BITFIELD_RO a GET u16 16 GET i64 9000", "*2\r\n:16707\r\n:0" },
+        { "GETRANGE a -2 100", "$2\r\nAC" },
+        { "SUBSTR a -20 -30", "$0\r\n" },
+        { "STRLEN a", ":4" },
+    };
+    static char name[WIRE_MAP_NAME_MAX + 1];
+    gateway_config_t config = redis_rig_config ();
+    config.map = memset (name, 'm', WIRE_MAP_NAME_MAX);
+    redis_rig_close (&s_rig);
+    redis_rig_open (&s_rig, &config);
+    REDIS_PLAY (&s_rig, lines);
 }

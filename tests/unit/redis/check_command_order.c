@@ -58,7 +58,7 @@ s_set_up (void)
     config.script_bytes = 1U << 20;
     redis_rig_open (&s_rig, &config);
     redis_rig_warm (&s_rig, 0);
-    redis_rig_set_view (&s_rig, 1, FEATURE_RUNS, 3);
+    redis_rig_set_view (&s_rig, 1, 3);
     s_set_replicas (2, 1);
     redis_rig_pass (&s_rig, 1);
 }
@@ -213,7 +213,7 @@ TEST (a_timeout_cancels_what_waits_for_room_in_the_window)
     config.window_records = 2;
     redis_rig_close (&s_rig);
     redis_rig_open (&s_rig, &config);
-    redis_rig_set_view (&s_rig, 1, FEATURE_RUNS, 3);
+    redis_rig_set_view (&s_rig, 1, 3);
     s_set_replicas (2, 1);
     s_type ("SET a 1;SET b 1;SET a 2;");
     s_type_at (1, "SET z 1;");
@@ -271,7 +271,7 @@ static const char *const s_offset_writes[][2] = {
 
 TEST_LOOP (a_write_that_may_lengthen_a_cached_string_by_much_runs_alone, 0, 4)
 {
-    redis_rig_set_view (&s_rig, 2, FEATURE_STRING_EDITS, 3);
+    redis_rig_set_view (&s_rig, 2, 3);
     s_become_standalone (MAP_POLICY_LRU);
     s_type (s_offset_writes[_i][0]);
     s_expect_rounds (s_offset_writes[_i][1]);

@@ -122,7 +122,7 @@ TEST (delayed_simple_commands_do_not_fill_the_log)
 TEST (waiting_for_an_element_is_not_slow)
 {
     s_rig.parks = true;
-    redis_rig_set_view (&s_rig, 1, 4, 1);
+    redis_rig_set_view (&s_rig, 1, 1);
     s_send ("BLPOP jobs 1\r\n");
     redis_rig_pass (&s_rig, 1100);
     s_send ("BLPOP jobs 0\r\n");

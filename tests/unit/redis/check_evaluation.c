@@ -4,10 +4,11 @@
 #include <stdio.h>
 #include <zgrid_error.h>
 
-#include "protocol/feature.h"
 #include "lib/redis_rig.h"
 #include "lib/test.h"
+#include "redis/connection/multi.h"
 #include "redis/scripting/script_runner.h"
+#include "redis/transactions/optimistic.h"
 
 static redis_rig_t s_rig;
 static unsigned s_runs;
@@ -206,7 +207,7 @@ s_run_in_place (void)
     redis_rig_close (&s_rig);
     s_rig.runs_at_primary = true;
     redis_rig_open (&s_rig, &config);
-    redis_rig_set_view (&s_rig, 1, FEATURE_BATCHES, 3);
+    redis_rig_set_view (&s_rig, 1, 3);
     redis_rig_pass (&s_rig, 1);
 }
 
@@ -340,7 +341,7 @@ TEST_LOOP (the_second_attempt_leaves_a_claimed_key_to_its_claimant, 0, 3)
     } rows[] = { { "RIVAL n;INCR n", "n" },
                  { "RIVAL n;INCR a;INCR n", "a n" },
                  { "RIVAL n;INCR b;INCR n", "b n" } };
-    redis_rig_set_view (&s_rig, 1, FEATURE_SHARED_COMMITS, 1);
+    redis_rig_set_view (&s_rig, 1, 1);
     s_rival_writes_max = 1;
     s_rig.hold = OP_EXEC;
     s_eval (0, rows[_i].text, rows[_i].keys);
@@ -376,14 +377,23 @@ TEST (locks_are_extended_to_keys_that_depend_on_a_locked_one)
     redis_rig_words (&s_rig, "FLUSHDB", "+OK");
 }
 
-//  A cluster with older members has no reservations, and a limit of 1,024 keys.
+//  Limits a script to 1,024 keys or changes.
+static void
+s_limit_keys (void)
+{
+    gateway_config_t config = s_config ();
+    config.transaction_bytes = 1024 * OPTIMISTIC_KEY_BYTES;
+    redis_rig_close (&s_rig);
+    redis_rig_open (&s_rig, &config);
+}
+
 TEST (keys_of_earlier_attempts_do_not_count)
 {
-    redis_rig_set_view (&s_rig, 1, 2, 3);
-    s_rival_writes_max = 5;
+    s_limit_keys ();
+    s_rival_writes_max = 1;
     s_eval (0, "INCR n;DERIVE;RIVAL n", "n");
     ck_assert_str_eq (s_said (0), "+OK\r\n");
-    ck_assert_uint_eq (s_rival_writes, 5);
+    ck_assert_uint_eq (s_rival_writes, 1);
     redis_rig_words (&s_rig, "DBSIZE", ":601");
 }
 
@@ -500,12 +510,8 @@ s_many_fields (const char *command, unsigned count, unsigned distinct)
     return s_said (0);
 }
 
-TEST (commands_on_small_hashes_take_many_fields)
+TEST (commands_on_hashes_take_many_fields)
 {
-    redis_rig_set_view (&s_rig, 1, 2, 1);
-    s_rig.records = 0;
-    ck_assert_str_eq (s_many_fields ("HSET", 100000, 100000), "-ERR a hash cannot be larger than 64 KiB\r\n");
-    ck_assert_uint_eq (s_rig.records, 0);
     ck_assert_str_eq (s_many_fields ("HSET", 100000, 2000), ":2000\r\n");
     redis_rig_words (&s_rig, "HGET h 000007", "$6\r\n098007");
     ck_assert_str_eq (s_many_fields ("HDEL", 100000, 50000), ":2000\r\n");
@@ -638,7 +644,7 @@ TEST (lines_go_to_the_log)
 }
 
 //  As clients and as scripts.
-TEST (small_hashes_are_one_value)
+TEST (hashes_are_read_and_changed)
 {
     static const redis_line_t lines[] = {
         { "HGET h a", "$-1" },
@@ -669,7 +675,6 @@ TEST (small_hashes_are_one_value)
     redis_rig_words (&s_rig, "HGET h me", "$1\r\n2");
 }
 
-//  A hash is read and then replaced, and what follows in a pipeline comes after both.
 TEST (hashes_keep_their_place_in_a_pipeline)
 {
     static const char request[] = "HSET h f 1\r\nPEXPIRE h 5000\r\nHINCRBY h f 2\r\nHGET h f\r\nHDEL h f\r\n"
@@ -683,14 +688,12 @@ TEST (hashes_keep_their_place_in_a_pipeline)
 TEST (too_many_changes_are_none)
 {
     buf_t text = BUF_INIT;
-    redis_rig_set_view (&s_rig, 1, 2, 3);
+    s_limit_keys ();
     for (unsigned at = 0; at < 1025; at++)
         buf_add (&text, "INCR n;", 7);
     buf_add (&text, "PUBLISH c m;PING", 17);
     s_eval (0, (const char *) text.data, "n");
-    ck_assert_str_eq (
-        s_said (0),
-        "-ERR a transaction or script is limited to 1,024 keys or commands until `zgrid upgrade finish`\r\n");
+    ck_assert_str_eq (s_said (0), "-" MULTI_TOO_LARGE "\r\n");
     redis_rig_words (&s_rig, "GET n", "$-1");
     buf_clear (&text);
 }

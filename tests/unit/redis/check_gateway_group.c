@@ -61,7 +61,7 @@ static void
 s_change (const char *key)
 {
     static const key_event_source_t source = { "one", 1, 1700000000000 };
-    static const char channel[] = "zgrid.events.default";
+    static const char channel[] = KEY_EVENT_TRACKING_CHANNEL "default";
     uint8_t topic[TOPIC_SIZE_MAX];
     buf_t json = BUF_INIT, body = BUF_INIT;
     change_feed_change_t change = {
@@ -260,7 +260,7 @@ TEST (a_transaction_of_another_gateway_is_not_aborted)
     ck_assert (wire_open (body.body, &batch.reader));
     ck_assert (!storage_batch (s_rigs[1].storage, &batch, &replies, SIZE_MAX));
 
-    redis_rig_set_view (&s_rigs[0], 1, VIEW_LEVEL, 1);
+    redis_rig_set_view (&s_rigs[0], 1, 1);
     redis_rig_pass (&s_rigs[0], RESOLVER_RETRY_MS);
     ck_assert_uint_gt (s_rigs[0].records, 0);
     ck_assert_str_eq (s_send (0, "GET b\r\n"), ""); // Still locked

@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <zgrid_error.h>
 
-#include "protocol/feature.h"
 #include "lib/redis_rig.h"
 #include "lib/test.h"
 #include "redis/scripting/batch_format.h"
@@ -24,7 +23,7 @@ s_set_up (void)
     config.start_batch = redis_batch_start;
     s_rig.runs_at_primary = true;
     redis_rig_open (&s_rig, &config);
-    redis_rig_set_view (&s_rig, 1, FEATURE_BATCHES, 3);
+    redis_rig_set_view (&s_rig, 1, 3);
     redis_rig_pass (&s_rig, 1);
 }
 
@@ -65,13 +64,6 @@ TEST (commands_and_transactions_share_one_request)
     ck_assert_uint_eq (stats->commands, 6);
     ck_assert_uint_eq (stats->errors, 1);
     ck_assert_uint_eq (stats->transactions, 1);
-}
-
-TEST (older_members_get_no_batches)
-{
-    s_rig.gateway->context.view->level = FEATURE_BATCHES - 1;
-    redis_rig_says (&s_rig, S_INCR S_INCR, ":1\r\n:2\r\n");
-    ck_assert_uint_eq (gateway_stats (s_rig.gateway)->asked, 2);
 }
 
 TEST (an_incomplete_transaction_stays_out_of_the_batch)

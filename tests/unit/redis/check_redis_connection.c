@@ -483,7 +483,7 @@ TEST (in_a_cluster_transactions_overtake_a_full_window)
     for (uint32_t members = 1; members <= 2; members++) {
         redis_rig_close (&s_rig);
         redis_rig_open (&s_rig, &config);
-        redis_rig_set_view (&s_rig, 1, VIEW_LEVEL, members);
+        redis_rig_set_view (&s_rig, 1, members);
         ck_assert_uint_eq (s_sends (0, "MGET a b c d e\r\n"), 2);
         ck_assert_uint_eq (s_sends (1, "MULTI\r\nSET a 1\r\nSET b 1\r\nEXEC\r\n") > 0, members > 1);
     }

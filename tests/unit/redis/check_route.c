@@ -23,7 +23,7 @@ s_arrival (route_t first, unsigned obstacles)
 static route_t
 s_execution (route_t first, unsigned obstacles)
 {
-    bool needs_handlers = S_HAS (COMPUTES) || S_HAS (OLD_FORMAT) || S_HAS (PUBLISHES) || S_HAS (LISTS_KEYS)
+    bool needs_handlers = S_HAS (COMPUTES) || S_HAS (PUBLISHES) || S_HAS (LISTS_KEYS)
                           || S_HAS (SEES_DEFAULT_TTL) || S_HAS (OVERSIZE);
     bool reaches_keys = !S_HAS (NO_KEYS) && !S_HAS (SEVERAL_DATABASES) && !S_HAS (OUT_OF_REACH);
     bool stays_here = S_HAS (NO_RUN) || S_HAS (NOLOOP) || S_HAS (LONG_RUNNING) || S_HAS (ONLY_READS)

@@ -35,7 +35,6 @@ s_view (node_id_t primary, node_id_t suspect)
 {
     view_t *view = view_new (s_config.partitions);
     ck_assert_ptr_nonnull (view);
-    view->level = VIEW_LEVEL;
     for (unsigned id = 1; id <= 3; id++) {
         member_t member = { .id = id,
                             .status = id == suspect ? MEMBER_SUSPECT : MEMBER_UP,

@@ -42,7 +42,7 @@ s_changed (const char *key, uint64_t version, uint64_t skipped)
                                     .map = bytes_str ("default"),
                                     .key = bytes_str (key) };
     key_event_encode (&change, &source, &json);
-    ck_assert (key_event_channel (change.map, channel, &size));
+    ck_assert (key_event_channel_with (KEY_EVENT_TRACKING_CHANNEL, change.map, channel, &size));
     message_t message = {
         .publisher = 1, .channel = bytes_of (channel, size), .number = 1, .message = buf_bytes (&json)
     };
@@ -147,7 +147,7 @@ TEST (events_end_when_nobody_tracks)
 //  The first one waits until all members know that events are wanted, and others read meanwhile.
 TEST (who_begins_with_the_first_one_is_told_of_all)
 {
-    map_settings_t settings = { .name = "default", .min_sync = 1, .events = MAP_EVENT_ALL };
+    map_settings_t settings = { .name = "default", .min_sync = 1, .tracking = true };
     view_t *view = view_new (16);
     ck_assert (view && view_set_map (view, &settings));
     view->version = 1;
@@ -160,11 +160,10 @@ TEST (who_begins_with_the_first_one_is_told_of_all)
     s_says (0, "GET a\r\n", "_\r\n");
 }
 
-//  By CONFIG SET, or by an operator.
+//  Resetting the map turns its switch off.
 TEST (events_that_somebody_ends_begin_again)
 {
-    static const char config[] = "CONFIG SET notify-keyspace-events Ex\r\n";
-    map_settings_t settings = { .name = "default", .min_sync = 1, .events = MAP_EVENT_ALL };
+    map_settings_t settings = { .name = "default", .min_sync = 1, .tracking = true };
     view_t *view = view_new (16), *next;
     s_begin ("");
     s_says (0, "GET a\r\n", "_\r\n");
@@ -175,11 +174,7 @@ TEST (events_that_somebody_ends_begin_again)
     redis_rig_pass (&s_rig, 1);
     s_hears (0, TOLD_ALL); // There are owners for the first time
     s_says (0, "GET a\r\n", "_\r\n");
-    s_rig.hold = OP_ADMIN;
-    redis_rig_send (&s_rig, 1, bytes_str (config));
-    s_hears (1, "+OK\r\n"); // The map need not change
-    s_rig.hold = OP_NONE;
-    settings.events = MAP_EVENT_EXPIRE;
+    settings.tracking = false;
     ck_assert (next && view_set_map (next, &settings));
     next->version = 2;
     gateway_set_view (s_rig.gateway, &next);

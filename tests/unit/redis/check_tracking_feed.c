@@ -31,12 +31,11 @@ s_tear_down (void)
 }
 
 static void
-s_publish_view (uint8_t level)
+s_publish_view (void)
 {
     view_t *view = view_new (redis_rig_config ().partitions);
     ck_assert (view && view_set_map (view, &s_map));
     view->version = ++s_version;
-    view->level = level;
     gateway_set_view (s_rig.gateway, &view);
     redis_rig_pass (&s_rig, 1);
 }
@@ -49,8 +48,7 @@ s_apply_request (void)
     bytes_t words[4];
     uint32_t count;
     char why[MAP_SENTENCE_MAX];
-    mp_reader_t reader = mp_of (
-        tracking_feed_request (s_rig.gateway, 0, bytes_str ("default"), &tree).value.bytes);
+    mp_reader_t reader = mp_of (tracking_feed_request (bytes_str ("default"), &tree).value.bytes);
     ck_assert (mp_array (&reader, &count) && count == 4);
     for (uint32_t at = 0; at < count; at++)
         ck_assert (mp_bytes (&reader, &words[at]));
@@ -84,47 +82,42 @@ s_is_invalidated_through (const char *prefix)
 
 TEST_CASE ("feed", .setup = s_set_up, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
 
-TEST (the_switch_changes_no_setting_and_needs_level_4)
+TEST (the_switch_changes_no_setting)
 {
     const map_settings_t before = s_map;
-    s_publish_view (MAP_TRACKING_LEVEL);
+    s_publish_view ();
     s_apply_request ();
-    ck_assert (tracking_feed_is_on (s_rig.gateway, &s_map) && map_settings_equal (&before, &s_map));
-    ck_assert_ptr_nonnull (map_settings_later (&s_map, MAP_TRACKING_LEVEL - 1));
+    ck_assert (s_map.tracking && map_settings_equal (&before, &s_map));
     ck_assert_uint_eq (map_settings_find (bytes_str (MAP_TRACKING_NAME)), MAP_SETTINGS);
     map_settings_reset (&s_map);
-    ck_assert (!tracking_feed_is_on (s_rig.gateway, &s_map));
+    ck_assert (!s_map.tracking);
 }
 
-TEST_LOOP (the_notification_classes_outlast_a_tracking_client, MAP_TRACKING_LEVEL - 1, MAP_TRACKING_LEVEL + 1)
+TEST (the_notification_classes_outlast_a_tracking_client)
 {
-    s_publish_view ((uint8_t) _i);
+    s_publish_view ();
     redis_rig_words (&s_rig, "CONFIG SET notify-keyspace-events Kx", "+OK");
     s_apply_request ();
-    s_publish_view ((uint8_t) _i);
+    s_publish_view ();
     redis_rig_words (&s_rig, "CONFIG GET notify-keyspace-events", S_CLASSES ("xK"));
 }
 
 TEST (a_setting_that_was_replaced_before_any_view_showed_it_ends)
 {
-    s_publish_view (VIEW_LEVEL);
+    s_publish_view ();
     redis_rig_words (&s_rig, "CONFIG SET notify-keyspace-events Kg", "+OK");
     s_map.events = 0;
-    s_publish_view (VIEW_LEVEL);
+    s_publish_view ();
     redis_rig_words (&s_rig, "CONFIG GET notify-keyspace-events",
                      "*2\r\n$22\r\nnotify-keyspace-events\r\n$0\r\n");
 }
 
-TEST (tracking_moves_to_its_own_channel_when_the_level_rises)
+TEST (tracking_listens_only_to_its_own_channel)
 {
-    s_publish_view (MAP_TRACKING_LEVEL - 1);
+    s_publish_view ();
     s_apply_request ();
-    s_publish_view (MAP_TRACKING_LEVEL - 1);
+    s_publish_view ();
     redis_rig_send (&s_rig, 1, bytes_str ("HELLO 3\r\nCLIENT TRACKING ON\r\n"));
-    ck_assert (s_is_invalidated_through (KEY_EVENT_CHANNEL));
-    uint64_t records = s_rig.records;
-    s_publish_view (MAP_TRACKING_LEVEL);
-    ck_assert_uint_eq (s_rig.records, records + 1);
     ck_assert (!s_is_invalidated_through (KEY_EVENT_CHANNEL));
     ck_assert (s_is_invalidated_through (KEY_EVENT_TRACKING_CHANNEL));
 }

@@ -100,7 +100,7 @@ TEST (it_begins_again_if_a_key_has_changed)
 TEST (values_and_replies_are_bounded)
 {
     gateway_config_t config = redis_rig_config ();
-    config.value_max = 1000;
+    config.value_max = config.transaction_bytes = 1000;
     redis_rig_close (&s_rig);
     redis_rig_open (&s_rig, &config);
     buf_t text = BUF_INIT;
@@ -117,10 +117,11 @@ TEST (values_and_replies_are_bounded)
                     "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:0\r\n:400\r\n");
     static const char *const large[] = { "MULTI\r\nMSETNX k0 1\r\nSTRLEN k1\r\nSTRLEN k2\r\nEXEC\r\n",
                                          "MULTI\r\nMSETNX k0 1\r\nMGET k0 k0 k0\r\nSET k0 1\r\nEXEC\r\n" };
+    static const char *const errors[] = { "gateway.transaction_bytes", "-ERR TOOBIG" };
     for (size_t at = 0; at < 2; at++) {
         redis_rig_send (&s_rig, 0, bytes_str (large[at]));
         buf_add (&s_rig.said[0], "", 1);
-        ck_assert_ptr_nonnull (strstr ((const char *) s_rig.said[0].data, "-ERR TOOBIG"));
+        ck_assert_ptr_nonnull (strstr ((const char *) s_rig.said[0].data, errors[at]));
         buf_reset (&s_rig.said[0]);
         redis_rig_words (&s_rig, "STRLEN k0", ":400");
     }

@@ -6,7 +6,6 @@
 
 #include "redis/connection/acl.h"
 #include "base/mem.h"
-#include "redis/connection/collection_reply.h"
 #include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_access.h"
 #include "redis/connection/gateway_parts.h"
@@ -45,8 +44,8 @@ typedef struct key_wait {
     uint64_t ticket, version, began, check_at;
     uint32_t generation; // Counts the parked WAITs, because only the last one is renewed
     uint32_t unanswered;
-    uint32_t woken; // Until these clients are done, another WAIT would report the same elements again
-    bool has_version, is_parked, is_ticket_used, is_ticket_dropped;
+    uint32_t woken; // Clients whose attempts have to end before the wait is renewed or released
+    bool is_parked, is_ticket_used, is_ticket_dropped;
     bytes_t map, key;
     redis_request_t asker;
 } s_wait_t;
@@ -99,11 +98,11 @@ s_options (const s_wait_t *self, s_purpose_t purpose)
         options.count = command->elements;
         options.wait = WIRE_GATEWAY_WAIT_MAX - gateway_now (self->asker.gateway) % S_ROUND_MS;
     } else
-        options.given |= OPT_plain | (self->has_version ? OPT_ifversion : 0);
+        options.given |= OPT_plain | (self->ticket ? 0 : OPT_ifversion);
     if (purpose == S_PARK && !self->ticket) {
         //  A shared WAIT cannot be cancelled. Its length grows with its age, or abandoned ones would pile up.
         options.wait = sooner (WIRE_WAIT_MAX + gateway_now (self->asker.gateway) - self->began, S_SHARED_MS);
-        for (; place && self->has_version; place = TAILQ_NEXT (place, link))
+        for (; place; place = TAILQ_NEXT (place, link))
             options.count++;
         options.given |= options.count > 1 ? OPT_count : 0; // For the table `queues`
     }
@@ -205,25 +204,24 @@ s_new_ticket (const redis_request_t *request, bytes_t key)
 }
 
 static s_wait_t *
-s_share_wait (const redis_request_t *request, bytes_t key, const uint64_t *version)
+s_share_wait (const redis_request_t *request, bytes_t key, uint64_t version)
 {
     hash_table_t *shared = &s_of (request)->shared;
     uint64_t hash = hash_key (gateway_secret (request->gateway), key)
-                    ^ hash_mix (request->connection->database + hash_mix (version ? *version + 1 : 0));
+                    ^ hash_mix (request->connection->database + hash_mix (version + 1));
     for (hash_link_t *link = hash_table_find (shared, hash); link; link = hash_table_next (link))
         if (bytes_equal (((s_wait_t *) link)->key, key))
             return (s_wait_t *) link;
     s_wait_t *self = hash_table_reserve (shared) ? s_new_wait (request, key) : NULL;
     if (!self)
         return NULL;
-    self->has_version = version != NULL;
-    self->version = version ? *version : 0;
+    self->version = version;
     self->link.hash = hash;
     hash_table_add (shared, &self->link);
     return self;
 }
 
-//  A client that has lost a race for an element keeps its place.
+//  A reader of a consumer group that has lost the race for an entry keeps its place.
 static void
 s_join (s_wait_t *self, s_place_t *place, s_blocked_t *blocked)
 {
@@ -279,10 +277,8 @@ static void
 s_wake (s_wait_t *wait, const reply_t *reply)
 {
     bool failed = reply->status != ZGRID_OK;
-    uint64_t count = failed || wait->has_version ? UINT64_MAX : (uint64_t) reply->value.integer;
     wait->woken++; // Keeps the wait alive while its clients leave
-    //  An empty stream exists without elements, and a pop has to report its type.
-    for (count = count ? count : 1; count && !TAILQ_EMPTY (&wait->places); count--) {
+    while (!TAILQ_EMPTY (&wait->places)) {
         const s_place_t *place = TAILQ_FIRST (&wait->places);
         s_blocked_t *blocked = place->blocked;
         if (failed) {
@@ -356,7 +352,7 @@ blocking_begin (redis_request_t *request, blocking_command_t command, uint64_t t
     uint32_t count = command.keys;
     if (count > S_KEYS_MAX)
         request_fail (request, "ERR a command can wait for at most 4,096 keys");
-    if (count > S_KEYS_MAX || !collection_is_available (request) || !request_keep (request))
+    if (count > S_KEYS_MAX || !request_keep (request))
         return;
     s_blocked_t *self = timer_heap_reserve (&blocking->timers, blocking->timers.count + 1)
                             ? mem_alloc_zero (1, sizeof *self + count * sizeof (s_place_t))
@@ -398,11 +394,11 @@ blocking_wait (redis_request_t *request, const uint64_t *versions)
     }
     s_sleep (self, false);
     s_end_attempt (self);
-    self->has_had_ticket = self->command.elements && request_has_feature (request, FEATURE_TICKETS);
+    self->has_had_ticket = self->command.elements > 0;
     for (uint32_t at = 0; at < self->command.keys; at++) {
         bytes_t key = request->args[self->command.first_key + at];
         s_wait_t *wait = self->has_had_ticket ? s_new_ticket (request, key)
-                                              : s_share_wait (request, key, versions ? &versions[at] : NULL);
+                                              : s_share_wait (request, key, versions[at]);
         if (!wait) {
             request_fail (request, REDIS_OOM);
             return;
@@ -436,7 +432,7 @@ void
 blocking_add_ticket (const redis_request_t *request, options_t *options)
 {
     const s_blocked_t *self = request->connection->blocked;
-    options->given |= request_has_feature (request, FEATURE_TICKETS) ? OPT_ticket : 0;
+    options->given |= OPT_ticket;
     options->ticket = self->called_key ? self->woken_by->ticket : 0;
     if (self->called_key)
         self->woken_by->is_ticket_used = true;

@@ -1,6 +1,6 @@
 //  blocking: the clients of a gateway that wait for a key (ADR 57). A blocked command makes attempts that do
 //  not block. Between them, a WAIT is parked at the primary of each key. That of a pop or move has a ticket,
-//  which is its place in the key's line. Stream readers share one WAIT, and so do pops below FEATURE_TICKETS.
+//  which is its place in the key's line. Stream readers share one WAIT.
 //
 //  A parked WAIT needs its own message, so it is renewed only once a minute. To notice a lost one sooner, the
 //  gateway checks the keys every few seconds, with WAITs that do not block and can therefore share a message.
@@ -45,13 +45,14 @@ blocking_begin (redis_request_t *request, blocking_command_t command, uint64_t t
 //  The position among the arguments of the key whose ticket has been called, or 0.
 uint32_t
 blocking_called_key (const redis_request_t *request);
-//  Adds the option `ticket` to a probe or pop, if the format level allows it. A called ticket is used up.
+//  Adds the option `ticket` to a probe or pop. A called ticket is used up.
 void
 blocking_add_ticket (const redis_request_t *request, options_t *options);
 //  True if the command has waited in line, so that a key of another type is no longer an error.
 bool
 blocking_has_had_ticket (const redis_request_t *request);
-//  The attempt has found nothing. Waits until a key exists, or with `versions` until one has another version.
+//  The attempt has found nothing. A pop or move passes NULL, and waits for its turn at one of its keys. A
+//  reader passes the versions that it has seen, and waits until one of them changes.
 void
 blocking_wait (redis_request_t *request, const uint64_t *versions);
 //  If the attempt has failed because its partition is unavailable, schedules another one and returns true.

@@ -9,13 +9,6 @@
 #include "combined.h"
 #include "commands.h"
 
-static bool
-s_is_available (redis_request_t *request)
-{
-    return request_has_feature (request, FEATURE_STRING_PATCHES)
-           || request_fail_for (request, REFUSAL_NEEDS_STRING_COMMANDS);
-}
-
 static void
 s_replied (redis_request_t *request, const reply_t *reply, uint64_t mark)
 {
@@ -31,14 +24,10 @@ s_replied (redis_request_t *request, const reply_t *reply, uint64_t mark)
 void
 cmd_bits (redis_request_t *request)
 {
-    if (!s_is_available (request))
-        return;
     const collection_command_t *command = collection_find (bytes_str (request_command (request)->name));
     collection_command_id_t id = (collection_command_id_t) (command - collection_commands);
     const bytes_t *args = request_args (request) + 2;
     uint32_t count = request_count (request) - 2;
-    if (!collection_allows_form (request, collection_newer_form (id, args, count)))
-        return;
     buf_t *words = request_words (request);
     grid_request_t record = collection_record (request, id, request_arg (request, 1), args, count, words);
     if (record.value.kind == VALUE_NIL)
@@ -76,7 +65,7 @@ s_get (redis_request_t *request, uint32_t argument, value_t *value)
 static bool
 s_merge_keys (redis_request_t *request, hyperloglog_t *counter)
 {
-    if (!s_is_available (request) || !combined_enter (request))
+    if (!combined_enter (request))
         return false;
     hyperloglog_init (counter);
     for (uint32_t at = 1; at < request_count (request); at++) {
@@ -163,7 +152,7 @@ cmd_bitop (redis_request_t *request)
         request_fail_syntax (request);
     else if (how == S_NOT && request_count (request) != 4)
         request_fail (request, "ERR BITOP NOT must be called with a single source key.");
-    else if (s_is_available (request) && combined_enter (request))
+    else if (combined_enter (request))
         s_store_combination (request, how, &result);
     buf_discard (&result);
 }

@@ -183,11 +183,8 @@ cmd_mpop (redis_request_t *request)
 {
     pop_state_t parsed = { .pop.is_nested = true };
     uint64_t timeout = 0;
-    if (!request_has_feature (request, FEATURE_TICKETS))
-        request_fail (request, "ERR this command needs format level 4; finish upgrading the cluster");
-    else if (s_read_mpop (request, &parsed)
-             && (!(request_command (request)->flags & COMMAND_BLOCKING)
-                 || s_read_timeout (request, 1, &timeout)))
+    if (s_read_mpop (request, &parsed)
+        && (!(request_command (request)->flags & COMMAND_BLOCKING) || s_read_timeout (request, 1, &timeout)))
         s_pop (request, &parsed, timeout);
 }
 

@@ -27,9 +27,6 @@ s_send (redis_request_t *request, const collection_command_t *command, bytes_t k
         uint32_t count)
 {
     collection_command_id_t id = (collection_command_id_t) (command - collection_commands);
-    if (!collection_is_available (request)
-        || !collection_allows_form (request, collection_newer_form (id, args, count)))
-        return;
     bool has_options = (int64_t) count + 2 > -command->arity;
     collection_shape_t shape = command->shape == SHAPE_COUNTED && !has_options ? SHAPE_PLAIN : command->shape;
     if (request_is_in_place (request) && command->type != COLLECTION_STRING) {

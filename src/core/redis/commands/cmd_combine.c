@@ -43,8 +43,7 @@ static bool
 s_open_sources (combination_t *self, uint32_t first, uint32_t count)
 {
     redis_request_t *request = self->request;
-    bool is_set = self->type == COLLECTION_SET;
-    if (!(is_set ? combined_enter (request) : elements_enter (request)))
+    if (!combined_enter (request))
         return false;
     self->sources = mem_alloc (count * sizeof *self->sources);
     if (!self->sources)

@@ -134,7 +134,7 @@ s_left (redis_request_t *request, const reply_t *reply, uint64_t mark)
     else if (left < 0)
         request_int (request, -1);
     else {
-        //  The owner knows when; one of an earlier release tells only how long
+        //  The primary reports the exact time, but an AP map only the time that is left
         meta_t meta;
         if (mark & S_WHEN && meta_decode (reply->meta, &meta) && meta.given & META_at)
             left = meta.at > INT64_MAX ? INT64_MAX : (int64_t) meta.at;

@@ -190,8 +190,7 @@ s_move (redis_request_t *request)
                               &options };
     reply_t reply;
     //  A plain MULTI has no sandbox to fall back on.
-    bool may_use_pieces = request_has_feature (request, FEATURE_CAUSES)
-                          && (request_in_sandbox (request) || !request_in_multi (request));
+    bool may_use_pieces = request_in_sandbox (request) || !request_in_multi (request);
     options.given |= may_use_pieces ? OPT_nodes : 0;
     if (!request_in_sandbox (request))
         request_send (request, &record, s_moved, may_use_pieces);
@@ -207,9 +206,8 @@ s_compute (optimistic_t *attempt)
     redis_request_t *request = attempt->request;
     const read_key_t *source = &attempt->keys.keys[0];
     int64_t ttl = read_key_ttl (source, request_moment (request).wall);
-    options_t options = request_with_cause (request, far_expiry_keep_ttl (ttl),
-                                            way->copies ? OP_COPY : OP_RENAME);
-    options_t renamed = request_with_cause (request, (options_t) { 0 }, OP_RENAME);
+    options_t options = request_with_cause (far_expiry_keep_ttl (ttl), way->copies ? OP_COPY : OP_RENAME);
+    options_t renamed = request_with_cause ((options_t) { 0 }, OP_RENAME);
     value_t value = value_bytes (buf_bytes (&source->value));
     buf_t *map = request_scratch (request);
     int64_t number;
@@ -227,7 +225,7 @@ s_compute (optimistic_t *attempt)
                        removal = { OP_DEL, request_map (request), request_arg (request, 1),
                                    true,   value_nil (),          &renamed };
         exec_value_record (&attempt->changes, &put);
-        options_t step = request_with_cause (request, (options_t) { 0 }, LOG_CAUSE_STEP);
+        options_t step = request_with_cause ((options_t) { 0 }, LOG_CAUSE_STEP);
         if (ttl < 0) // The PUT would give it the map's default TTL
             exec_value_record (&attempt->changes,
                                &(grid_request_t) { OP_PERSIST, put.map, put.key, true, value_nil (), &step });

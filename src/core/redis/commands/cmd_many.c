@@ -66,7 +66,7 @@ s_executed (redis_request_t *request, const reply_t *reply, uint64_t mark)
 static void
 s_send (redis_request_t *request, const s_keys_t *keys, bytes_t map)
 {
-    if (!request_is_atomic (request) || keys->count > request_keys_max (request)) {
+    if (!request_is_atomic (request) || keys->count > EXEC_RECORDS_LARGE) {
         s_send_separately (request, keys, map);
         return;
     }
@@ -310,8 +310,8 @@ cmd_msetnx (redis_request_t *request)
         request_fail (request, "CROSSSLOT Keys in request don't hash to the same slot");
         return;
     }
-    if (count / 2 > request_keys_max (request)) {
-        request_fail (request, multi_too_many (request_keys_max (request)));
+    if (count / 2 > EXEC_RECORDS_LARGE) {
+        request_fail (request, MULTI_TOO_MANY);
         return;
     }
     for (uint32_t at = 1; at < count; at += 2) {

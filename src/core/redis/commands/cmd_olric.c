@@ -445,7 +445,7 @@ s_scanned (redis_request_t *request, const reply_t *reply, uint64_t mark)
     request_done (request);
 }
 
-//  Olric's patterns are regular expressions. None begins with *: such a pattern is a glob, as in zgrid 0.1.
+//  Olric's patterns are regular expressions. None can begin with *, so such a pattern is taken as a glob.
 static void
 s_pattern (bytes_t pattern, options_t *options)
 {

@@ -122,11 +122,9 @@ s_cursor (bytes_t word, uint64_t *cursor)
 
 //  Returns false if no key can have that type.
 static bool
-s_set_type (const redis_request_t *request, options_t *options, bytes_t name)
+s_set_type (options_t *options, bytes_t name)
 {
     static const char *const types[] = { "STRING", "HASH", "LIST", "SET", "ZSET", "STREAM" };
-    if (!request_has_collections (request))
-        return word_is (name, types[COLLECTION_NONE]);
     for (collection_type_t type = COLLECTION_NONE; type <= COLLECTION_STREAM; type++)
         if (word_is (name, types[type])) {
             options->given |= OPT_type;
@@ -156,7 +154,7 @@ s_scan_options (redis_request_t *request, options_t *options, uint64_t *mark)
             bool possible = s_set_match (options, value);
             *mark = (*mark & S_NONE) | (value.size > GLOB_PATTERN_MAX ? S_LONG : 0) | (possible ? 0 : S_NONE);
         } else if (!last && word_is (word, "TYPE"))
-            *mark |= s_set_type (request, options, value) ? 0 : S_NONE;
+            *mark |= s_set_type (options, value) ? 0 : S_NONE;
         else if (word_is (word, "NOVALUES"))
             return request_fail (request, "ERR " COLLECTION_ONLY_HSCAN);
         else if (word_is (word, "NOSCORES"))

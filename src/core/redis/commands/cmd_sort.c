@@ -282,7 +282,7 @@ void
 cmd_sort (redis_request_t *request)
 {
     sort_t self = { request, .limit = -1 };
-    bool has_result = s_read_options (&self) && elements_enter (request) && s_sort (&self)
+    bool has_result = s_read_options (&self) && combined_enter (request) && s_sort (&self)
                       && s_collect (&self);
     elements_clear (&self.elements);
     buf_clear (&self.gets);

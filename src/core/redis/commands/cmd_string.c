@@ -238,8 +238,7 @@ s_set_options (redis_request_t *request, options_t *options)
         else
             return request_fail_syntax (request);
     }
-    return (!unit || s_time (request, request_arg (request, time), unit, options))
-           && collection_allows_form (request, options->given & OPT_ifeq ? "IFEQ" : NULL);
+    return !unit || s_time (request, request_arg (request, time), unit, options);
 }
 
 void

@@ -66,9 +66,8 @@ cmd_consumer_group (redis_request_t *request)
 {
     const collection_command_t *command = s_find (request_command (request));
     uint32_t first = (uint32_t) request_command (request)->first + 1;
-    if (collection_has_groups (request))
-        s_send (request, (collection_command_id_t) (command - collection_commands),
-                request_args (request) + first, request_count (request) - first, command->shape);
+    s_send (request, (collection_command_id_t) (command - collection_commands),
+            request_args (request) + first, request_count (request) - first, command->shape);
 }
 
 static void
@@ -84,15 +83,13 @@ s_send_xinfo (redis_request_t *request, collection_shape_t shape)
 void
 cmd_xinfo_stream (redis_request_t *request)
 {
-    if (request_count (request) > 3 ? collection_has_groups (request) : collection_is_available (request))
-        s_send_xinfo (request, SHAPE_MAP);
+    s_send_xinfo (request, SHAPE_MAP);
 }
 
 void
 cmd_xinfo_groups (redis_request_t *request)
 {
-    if (collection_has_groups (request))
-        s_send_xinfo (request, SHAPE_PLAIN);
+    s_send_xinfo (request, SHAPE_PLAIN);
 }
 
 void

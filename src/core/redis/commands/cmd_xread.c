@@ -6,7 +6,6 @@
 
 #include "base/text/args.h"
 #include "base/mem.h"
-#include "protocol/feature.h"
 #include "redis/connection/collection_reply.h"
 #include "commands.h"
 #include "redis/blocking/blocking.h"
@@ -281,7 +280,7 @@ s_check_group (redis_request_t *request, const s_read_t *self, uint32_t index)
 {
     const bytes_t *names = request_args (request) + self->options.group;
     const bytes_t args[] = { names[0], s_given_id (request, self, index), names[1] };
-    bool is_attempt = !self->has_waited && request_has_feature (request, FEATURE_CONSUMER_TIMES);
+    bool is_attempt = !self->has_waited;
     return s_send (request, index, COLLECTION_XREADY, args, is_attempt ? 3 : 2, s_checked);
 }
 
@@ -364,9 +363,6 @@ s_begin (redis_request_t *request, bool has_group)
         return;
     }
     uint32_t count = (request_count (request) - first) / 2;
-    for (uint32_t at = first + count; at < request_count (request) && !has_group; at++)
-        if (bytes_is (request_arg (request, at), "+") && !collection_allows_form (request, "the ID +"))
-            return;
     s_read_t *self = request_state (request,
                                     sizeof *self + count * (sizeof (uint64_t) + sizeof (s_stream_t)));
     if (!self)
@@ -386,13 +382,11 @@ s_begin (redis_request_t *request, bool has_group)
 void
 cmd_xread (redis_request_t *request)
 {
-    if (collection_is_available (request))
-        s_begin (request, false);
+    s_begin (request, false);
 }
 
 void
 cmd_xreadgroup (redis_request_t *request)
 {
-    if (collection_has_groups (request))
-        s_begin (request, true);
+    s_begin (request, true);
 }

@@ -15,8 +15,6 @@
 bool
 combined_enter (redis_request_t *request)
 {
-    if (!collection_is_available (request))
-        return false;
     if (!request_in_sandbox (request))
         evaluation_run_command (request, NULL);
     return request_in_sandbox (request);
@@ -29,8 +27,7 @@ s_call (redis_request_t *request, collection_command_id_t command, bytes_t key, 
     //  A blocking move has waited for its turn, and must not yield to its own ticket
     //  (storage/gate/tickets.h).
     static const options_t ticket = { .given = OPT_ticket };
-    bool has_ticket = request_command (request)->flags & COMMAND_BLOCKING
-                      && request_has_feature (request, FEATURE_TICKETS);
+    bool has_ticket = request_command (request)->flags & COMMAND_BLOCKING;
     if (request_is_in_place (request) && !has_ticket
         && collection_commands[command].type != COLLECTION_STRING)
         return request_call_collection (request, command, key, args, count, reply);

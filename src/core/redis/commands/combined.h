@@ -6,8 +6,7 @@
 
 #include "redis/connection/collection_reply.h"
 
-//  True in a sandbox. Otherwise it starts an evaluation that calls the handler again in one, or sends an
-//  error.
+//  True in a sandbox. Otherwise it starts an evaluation that calls the handler again in one.
 bool
 combined_enter (redis_request_t *request);
 //  Executes a command at once. The result is valid until the next call. False: the error was sent.

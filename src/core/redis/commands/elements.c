@@ -23,14 +23,6 @@
 #define S_NUMBER_SIZE sizeof "18446744073709551615"
 
 bool
-elements_enter (redis_request_t *request)
-{
-    if (!request_has_feature (request, FEATURE_SORTING))
-        return request_fail (request, "ERR this command needs format level 4; run `zgrid upgrade finish`");
-    return combined_enter (request);
-}
-
-bool
 elements_open (redis_request_t *request, bytes_t key, element_source_t *source)
 {
     static const struct {

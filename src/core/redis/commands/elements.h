@@ -34,10 +34,6 @@ typedef struct {
     uint64_t cursor; // The progress within the next source
 } elements_t;
 
-//  Like combined_enter, but also checks that every member knows the commands that sort.
-bool
-elements_enter (redis_request_t *request);
-
 //  Describes the whole of a key, with a weight of 1. Fails unless it is a list, a set or a sorted set.
 bool
 elements_open (redis_request_t *request, bytes_t key, element_source_t *source);

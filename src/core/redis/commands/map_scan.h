@@ -2,7 +2,7 @@
 //
 //  Visiting the partitions of a cluster one by one would take a round trip for each, even if it is empty. So
 //  a page first asks for the sizes of the next partitions, and then reads those that fit into it in parallel.
-//  Its cursors are those of the native SCAN, so any member of any release can continue the scan.
+//  Its cursors are those of the native SCAN, so any member can continue the scan.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef MAP_SCAN_H_INCLUDED
 #define MAP_SCAN_H_INCLUDED

@@ -30,7 +30,7 @@ s_call (redis_request_t *request, const grid_request_t *record, reply_t *reply)
 static bool
 s_change (const replaced_key_t *self, op_t op, value_t value, options_t options, unsigned cause)
 {
-    options = request_with_cause (self->request, options, cause);
+    options = request_with_cause (options, cause);
     grid_request_t record = { op, self->map, self->key, true, value, &options };
     reply_t reply;
     return s_call (self->request, &record, &reply)
@@ -60,7 +60,7 @@ s_add_piece (replaced_key_t *self, bytes_t piece)
     grid_request_t unpack = collection_record (self->request, COLLECTION_UNPACK, self->key, args,
                                                self->is_started ? 2 : 1, request_words (self->request));
     unsigned cause = self->is_started ? LOG_CAUSE_STEP : self->cause;
-    options_t step = request_with_cause (self->request, (options_t) { 0 }, cause);
+    options_t step = request_with_cause ((options_t) { 0 }, cause);
     unpack.options = &step;
     unpack.map = self->map;
     //  Only executing a piece with a huge element shows whether it is within the limits.
@@ -74,7 +74,7 @@ s_add_piece (replaced_key_t *self, bytes_t piece)
 //  ------------------------------------------------------------------------------------------------
 //  Results of commands
 
-//  A small set keeps the order of insertion, and older members know no pieces.
+//  A small set keeps the order of insertion.
 static bool
 s_add_at_once (const replaced_key_t *self, const packer_t *set)
 {
@@ -118,8 +118,7 @@ replacement_store (redis_request_t *request, bytes_t key, unsigned cause, packer
     replaced_key_t target = { request, request_map (request), key, .cause = cause };
     set->seed = hash_key (request_secret (request), target.key);
     bool stored = s_remove (&target, set->count ? LOG_CAUSE_STEP : OP_DEL);
-    bool packs = set->members.size > (size_t) 2 * PAGE_SIZE_MAX
-                 && request_has_feature (request, FEATURE_CAUSES);
+    bool packs = set->members.size > (size_t) 2 * PAGE_SIZE_MAX;
     if (stored && set->count)
         stored = packs ? s_add_in_pieces (&target, set) : s_add_at_once (&target, set);
     packer_clear (set);
@@ -176,7 +175,7 @@ s_copy_ttl (const replaced_key_t *source, const replaced_key_t *target)
 static bool
 s_remove_source (const replaced_key_t *source)
 {
-    options_t options = request_with_cause (source->request, (options_t) { 0 }, source->cause);
+    options_t options = request_with_cause ((options_t) { 0 }, source->cause);
     grid_request_t removal = { OP_DEL, source->map, source->key, true, value_nil (), &options };
     return request_record_only (source->request, &removal, source->key.size)
            || s_remove (source, source->cause);

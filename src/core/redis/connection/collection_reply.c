@@ -6,7 +6,6 @@
 #include <zgrid_error.h>
 
 #include "data/collections/owned_rows.h"
-#include "protocol/feature.h"
 
 grid_request_t
 collection_record (const redis_request_t *request, collection_command_id_t command, bytes_t key,
@@ -27,33 +26,11 @@ collection_record (const redis_request_t *request, collection_command_id_t comma
 }
 
 bool
-collection_is_available (redis_request_t *request)
-{
-    return request_has_collections (request) || request_fail_for (request, REFUSAL_NEEDS_COLLECTIONS);
-}
-
-bool
-collection_has_groups (redis_request_t *request)
-{
-    return request_has_feature (request, FEATURE_CONSUMER_GROUPS)
-           || request_fail (request, "ERR " COLLECTION_GROUPS_TOO_EARLY);
-}
-
-bool
-collection_allows_form (redis_request_t *request, const char *form)
-{
-    return !form || request_has_feature (request, FEATURE_NEWER_FORMS)
-           || request_fail_word (request, "ERR ", bytes_str (form),
-                                 " needs format level 5; run `zgrid upgrade finish`");
-}
-
-bool
 collection_can_query_strings (const redis_request_t *request)
 {
     const view_t *view = request_view (request);
     bytes_t map = request_map (request);
-    return request_has_feature (request, FEATURE_STRING_EDITS) && map.size < WIRE_MAP_NAME_MAX
-           && !(view && view_map (view, map)->mode == MAP_AP);
+    return map.size < WIRE_MAP_NAME_MAX && !(view && view_map (view, map)->mode == MAP_AP);
 }
 
 bool

@@ -11,15 +11,6 @@
 grid_request_t
 collection_record (const redis_request_t *request, collection_command_id_t command, bytes_t key,
                    const bytes_t *args, uint32_t count, buf_t *words);
-//  Checks that the cluster has collections. False: an error was sent.
-bool
-collection_is_available (redis_request_t *request);
-//  The same for consumer groups.
-bool
-collection_has_groups (redis_request_t *request);
-//  The same for a form of a command that members of release 0.4 cannot execute. NULL is always allowed.
-bool
-collection_allows_form (redis_request_t *request, const char *form);
 //  Checks that a reply has a result. False: the error was sent.
 bool
 collection_has_result (redis_request_t *request, const reply_t *reply);

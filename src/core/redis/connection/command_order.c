@@ -7,7 +7,6 @@
 #include "base/fault_rules.h"
 #include "base/mem.h"
 #include "base/timer_heap.h"
-#include "protocol/feature.h"
 #include "connection_impl.h"
 #include "gateway_impl.h"
 #include "commits.h"
@@ -60,9 +59,7 @@ bool
 order_is_total (const redis_connection_t *connection)
 {
     const gateway_t *gateway = connection->gateway;
-    return gateway_is_standalone (gateway)
-           || (s_is_strict (gateway) && gateway->context.view->level >= FEATURE_RUNS
-               && s_uses_cp_map (connection));
+    return gateway_is_standalone (gateway) || (s_is_strict (gateway) && s_uses_cp_map (connection));
 }
 
 void
@@ -151,18 +148,6 @@ static bool
 s_uses_data (const command_t *command)
 {
     return command->rights & (RIGHT_READ | RIGHT_WRITE | RIGHT_LOCK) || command->order != ORDER_NONE;
-}
-
-//  True if the command takes several steps, or changes the state of its connection.
-static bool
-s_is_barrier (const gateway_t *gateway, const command_t *command)
-{
-    if (command->flags & COMMAND_OLD_BITFIELD)
-        return gateway_level (gateway) < FEATURE_STRING_EDITS;
-    //  Just after an upgrade, a write to a hash may still be an old one, or may have to be sent again.
-    if (command->flags & COMMAND_OLD_HASH)
-        return !gateway_has_collections (gateway) || gateway->context.moment.now < gateway->upgrading_until;
-    return command->flags & COMMAND_ALONE;
 }
 
 static order_kind_t
@@ -322,7 +307,7 @@ s_classify (const redis_connection_t *connection, const s_call_t *call, order_pl
 {
     const command_order_t *self = &connection->order;
     const gateway_t *gateway = connection->gateway;
-    if (s_is_barrier (gateway, call->command)) {
+    if (call->command->flags & COMMAND_ALONE) {
         place->kind = ORDER_BARRIER;
         return;
     }

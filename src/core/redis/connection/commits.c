@@ -7,7 +7,6 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/timer_heap.h"
-#include "protocol/feature.h"
 #include "connection_impl.h"
 #include "redis/node/gateway_context.h"
 #include "request_impl.h"
@@ -146,8 +145,7 @@ s_submit (commits_t *self, caller_t *caller, const exec_value_t *value)
                      .records = { value->records_count, buf_bytes (&value->records) },
                      .parts = value->slices,
                      .options = (value->takes_job ? OPT_acks : 0) | (value->has_oversize ? OPT_oversize : 0),
-                     .defers = (!self->view || self->view->level >= FEATURE_SHARED_COMMITS)
-                               && value->records_count <= EXEC_RECORDS_SMALL,
+                     .defers = value->records_count <= EXEC_RECORDS_SMALL,
                      .until = self->now + self->config->deadline },
         .caller.pointer = caller,
         .queues = !value->takeovers_count // The earlier transactions may be waiting for its locks

@@ -29,7 +29,6 @@ const grid_request_t *
 far_expiry_adapt (const gateway_t *gateway, const grid_request_t *record, grid_request_t *adapted,
                   options_t *room)
 {
-    bool exact = !gateway_view (gateway) || gateway_view (gateway)->level >= WIRE_FAR_LEVEL;
     option_set_t unit = s_unit (record);
     uint64_t time = 0;
     bool reports = record->op == OP_TTL
@@ -43,12 +42,12 @@ far_expiry_adapt (const gateway_t *gateway, const grid_request_t *record, grid_r
     bool absolute = unit & (OPT_exat | OPT_pxat);
     uint64_t near = absolute ? gateway_moment (gateway)->wall + WIRE_TTL_MAX - S_CLOCK_MARGIN_MS
                              : WIRE_TTL_MAX;
-    if (time <= near && !(reports && exact))
+    if (time <= near && !reports)
         return record;
     *adapted = *record;
     if (record->options != room)
         *room = record->options ? *record->options : (options_t) { .given = 0 };
-    room->given |= exact ? OPT_far : 0;
+    room->given |= OPT_far;
     room->far = reports ? 0 : time - near;
     adapted->options = room;
     if (record->op == OP_PUT) {

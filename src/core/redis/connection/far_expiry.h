@@ -1,5 +1,5 @@
 //  far_expiry: Redis accepts any expiry time that fits into 63 bits, while a native request is limited to 100
-//  years. The rest travels in the option `far`, which older members ignore.
+//  years. The rest travels in the option `far`.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef FAR_EXPIRY_H_INCLUDED
 #define FAR_EXPIRY_H_INCLUDED
@@ -7,8 +7,7 @@
 #include "redis_request.h"
 
 //  Returns the record itself, or a version in `adapted` and `room` that sets or reports a far expiry time.
-//  `adapted` may be the record. Below WIRE_FAR_LEVEL, a far time is shortened to about 100 years.
-//  request_send does this itself.
+//  `adapted` may be the record. request_send does this itself.
 const grid_request_t *
     far_expiry_adapt (const gateway_t *gateway, const grid_request_t *record, grid_request_t *adapted,
                       options_t *room);

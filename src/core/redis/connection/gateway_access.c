@@ -111,15 +111,14 @@ gateway_next_batch_seed (gateway_t *self)
 void
 gateway_prepare_sandbox (gateway_t *self, unsigned level)
 {
-    self->context.lacks_collections = level < FEATURE_COLLECTIONS;
-    self->context.sandbox_level = level;
+    self->context.level = level;
 }
 
 void
 gateway_prepare_executor (gateway_t *self, timestamps_t moment, unsigned level)
 {
     self->context.moment = moment;
-    self->context.sandbox_level = level;
+    self->context.level = level;
 }
 
 //  ------------------------------------------------------------------------------------------------

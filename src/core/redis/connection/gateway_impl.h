@@ -60,7 +60,6 @@ struct gateway {
     uint32_t batch_seed;                     // For the random numbers of scripts
 
     //  Reasons why a write may be refused or delayed (command_order.c)
-    uint64_t upgrading_until;  // Until then, other members may still be below the level of collections
     uint64_t disk_fault_until; // Until then, writes are expected to fail with MISCONF
     bool is_evicting;          // Large writes may have to wait (storage/limits/storage_limits.h)
     bool has_evicting_maps;    // Some map has its own eviction policy
@@ -78,15 +77,5 @@ struct gateway {
 
 _Static_assert (offsetof (gateway_t, context) == 0, "gateway_context relies on this");
 _Static_assert (offsetof (gateway_t, parts) == sizeof (gateway_context_t), "gateway_parts relies on this");
-
-//  Called when the cluster is known to have collections, which a reply can reveal before the view arrives.
-static inline void
-gateway_note_upgrade (gateway_t *self)
-{
-    if (!self->context.view || gateway_has_collections (self))
-        return;
-    self->context.view->level = COLLECTION_LEVEL;
-    self->upgrading_until = self->context.moment.now + self->context.config.deadline;
-}
 
 #endif

@@ -29,17 +29,6 @@ multi_selects (const queued_t *queued, uint32_t databases, uint32_t *database_p)
     return true;
 }
 
-const char *
-multi_too_many (uint32_t keys_max)
-{
-    if (keys_max > EXEC_RECORDS_LARGE)
-        return MULTI_TOO_LARGE;
-    return keys_max == EXEC_RECORDS_LARGE
-               ? "ERR a transaction or script is limited to 200,000 keys or commands; split it up"
-               : "ERR a transaction or script is limited to 1,024 keys or commands until "
-                 "`zgrid upgrade finish`";
-}
-
 //  Checks the key's slot against the others. False: it differs.
 static bool
 s_take_slot (uint32_t *slot, bytes_t key)
@@ -73,8 +62,8 @@ multi_queue (multi_t *self, const command_t *command, const bytes_t *args, uint3
     if (!limits->spread && !s_take_all (&slot, args, &keys))
         return s_cross;
     uint32_t records = keys.count ? keys.count : 1;
-    if (self->records + (uint64_t) records > limits->keys_max)
-        return multi_too_many (limits->keys_max);
+    if (self->records + (uint64_t) records > EXEC_RECORDS_LARGE)
+        return MULTI_TOO_MANY;
     for (uint32_t at = 0; at < count; at++)
         if (args[at].size > limits->bytes_max)
             oversize += args[at].size;
@@ -129,14 +118,10 @@ s_command_obstacles (const queued_t *queued, const multi_t *multi)
     uint32_t slot = 0;
     if (multi->oversize) // Only a sandbox can tell whether those arguments name stored values
         return OBSTACLE_OVERSIZE;
-    //  This includes reads, because the hash may be converted while the transaction is on its way.
-    if (multi->has_old_hashes && command->group == COMMAND_GROUP_HASH)
-        return OBSTACLE_OLD_FORMAT;
-    if (command->flags & COMMAND_OLD_BITFIELD)
-        return multi->has_old_bitfield ? OBSTACLE_OLD_FORMAT : 0;
-    if (!(command->flags & COMMAND_TOGETHER)
-        || (command->flags & COMMAND_REHEARSED && !multi->has_old_hashes))
-        return command->flags & (COMMAND_REHEARSED | COMMAND_MOVABLEKEYS) ? OBSTACLE_COMPUTES : 0;
+    if (command->flags & (COMMAND_REHEARSED | COMMAND_MOVABLEKEYS))
+        return OBSTACLE_COMPUTES;
+    if (!(command->flags & COMMAND_TOGETHER))
+        return 0;
     command_keys (command, queued->args, queued->count, &keys);
     return s_take_all (&slot, queued->args, &keys) ? 0 : OBSTACLE_COMPUTES;
 }
@@ -270,8 +255,8 @@ multi_watch (multi_t *self, uint32_t database, const bytes_t *keys, uint32_t cou
             return s_cross;
         bytes += keys[at].size + sizeof (watched_t);
     }
-    if (self->watched_count + (uint64_t) count > limits->keys_max)
-        return multi_too_many (limits->keys_max);
+    if (self->watched_count + (uint64_t) count > EXEC_RECORDS_LARGE)
+        return MULTI_TOO_MANY;
     if (self->bytes + bytes > limits->bytes_max)
         return s_large;
     self->watched_index.secret = limits->secret;

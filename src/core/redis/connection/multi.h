@@ -33,9 +33,7 @@ typedef struct transaction transaction_t;
 typedef struct {
     bool open;           // Between MULTI and EXEC
     bool broken;         // A command could not be queued: EXEC fails
-    bool has_old_hashes; // The cluster is below format level 3
     bool orders_messages;  // PUBLISH is part of the atomic step
-    bool has_old_bitfield; // It is below level 5
     bool has_default_ttl;  // One of its databases has one
     uint32_t slot;       // Slot of the keys plus 1; 0: no keys so far
     uint32_t count;      // Number of commands
@@ -55,7 +53,6 @@ typedef struct {
 typedef struct {
     uint64_t bytes_max; // Of all arguments and watched keys
     uint64_t oversize_max; // Of the arguments that name larger stored values
-    uint32_t keys_max;  // For `records`, and for watched keys
     bool spread;        // Keys may be in several slots
     const hash_secret_t *secret;
 } multi_limits_t;
@@ -99,10 +96,8 @@ multi_has_keys (const command_t *command);
 //  True for a valid SELECT. Sets *database_p then.
 bool
 multi_selects (const queued_t *queued, uint32_t databases, uint32_t *database_p);
-#define MULTI_TOO_LARGE "ERR a script or command needs more memory than gateway.transaction_bytes allows"
 
-//  The error for exceeding that limit on keys.
-const char *
-multi_too_many (uint32_t keys_max);
+#define MULTI_TOO_MANY "ERR a transaction or script is limited to 200,000 keys or commands; split it up"
+#define MULTI_TOO_LARGE "ERR a script or command needs more memory than gateway.transaction_bytes allows"
 
 #endif

@@ -12,7 +12,6 @@
 #include "redis/protocol/resp_writer.h"
 #include "redis_connection.h"
 #include "protocol/refusal.h"
-#include "protocol/released_features.h"
 
 //  The arguments; args[0] is the command's name. Valid until the handler returns, or after request_keep until
 //  the request is done.
@@ -205,20 +204,19 @@ request_map_of (const redis_request_t *request, uint32_t database, buf_t *name);
 //  Returns the default TTL of a database's map, or 0 if it has none.
 uint64_t
 request_default_ttl (const redis_request_t *request, uint32_t database);
-//  True if the format level allows collections.
-bool
-request_has_collections (const redis_request_t *request);
-//  A reply has revealed that it does, before the new view has arrived.
-void
-request_note_upgrade (const redis_request_t *request);
+//  True if the cluster's format level has this feature (protocol/feature.h).
 bool
 request_has_feature (const redis_request_t *request, unsigned feature);
-//  Adds the option that makes a record's events name this cause (log_entry.h), if the format level allows it.
-options_t
-request_with_cause (const redis_request_t *request, options_t options, unsigned cause);
-//  The most keys that one atomic command may use.
-uint32_t
-request_keys_max (const redis_request_t *request);
+
+//  Adds the option that makes a record's events name this cause (log_entry.h).
+static inline options_t
+request_with_cause (options_t options, unsigned cause)
+{
+    options.given |= OPT_cause;
+    options.cause = cause;
+    return options;
+}
+
 //  True if a command that normally sends a record for each key must use all its keys in one step.
 bool
 request_is_atomic (const redis_request_t *request);

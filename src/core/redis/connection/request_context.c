@@ -35,35 +35,9 @@ request_map_of (const redis_request_t *request, uint32_t database, buf_t *name)
 }
 
 bool
-request_has_collections (const redis_request_t *request)
-{
-    return gateway_has_collections (request->gateway);
-}
-
-void
-request_note_upgrade (const redis_request_t *request)
-{
-    gateway_note_upgrade (request->gateway);
-}
-
-bool
 request_has_feature (const redis_request_t *request, unsigned feature)
 {
     return gateway_level (request->gateway) >= feature;
-}
-
-options_t
-request_with_cause (const redis_request_t *request, options_t options, unsigned cause)
-{
-    options.given |= request_has_feature (request, FEATURE_CAUSES) ? OPT_cause : 0;
-    options.cause = cause;
-    return options;
-}
-
-uint32_t
-request_keys_max (const redis_request_t *request)
-{
-    return gateway_keys_max (request->gateway);
 }
 
 bool

@@ -31,7 +31,7 @@ enum {
     //  The node and the connection
     OBSTACLE_NOT_SERVING = 1 << 0,      // The node is starting, has no quorum, or has paused its clients
     OBSTACLE_MEMORY_FULL = 1 << 1,      // A write has recently been rejected for lack of memory
-    OBSTACLE_NO_RUN = 1 << 2,           // The format level, an AP map or the user's permissions forbid RUN
+    OBSTACLE_NO_RUN = 1 << 2,           // An AP map or the user's permissions forbid RUN
     OBSTACLE_NO_BORROWING = 1 << 3,     // The gateway has no access to the storage actors
     OBSTACLE_WOULD_OVERTAKE = 1 << 4,   // Earlier commands or commits have to end first
     OBSTACLE_CONNECTION_STATE = 1 << 5, // It watches, tracks or subscribes, for example
@@ -45,24 +45,23 @@ enum {
 
     //  The commands
     OBSTACLE_COMPUTES = 1 << 11,         // A script, or a command that combines keys
-    OBSTACLE_OLD_FORMAT = 1 << 12,       // The cluster's format level lacks a command's operation
-    OBSTACLE_PUBLISHES = 1 << 13,        // A message must be ordered with the commit
-    OBSTACLE_LISTS_KEYS = 1 << 14,       // A listing of keys must not see a later write
-    OBSTACLE_SEES_DEFAULT_TTL = 1 << 15, // A command must not see the default TTL of an earlier write
-    OBSTACLE_ONLY_READS = 1 << 16,       // A single command that can read local memory instead
-    OBSTACLE_LONG_RUNNING = 1 << 17,     // They would occupy a storage actor for too long
-    OBSTACLE_FAILED = 1 << 18,           // Preparing them has failed, which the sandbox reports
+    OBSTACLE_PUBLISHES = 1 << 12,        // A message must be ordered with the commit
+    OBSTACLE_LISTS_KEYS = 1 << 13,       // A listing of keys must not see a later write
+    OBSTACLE_SEES_DEFAULT_TTL = 1 << 14, // A command must not see the default TTL of an earlier write
+    OBSTACLE_ONLY_READS = 1 << 15,       // A single command that can read local memory instead
+    OBSTACLE_LONG_RUNNING = 1 << 16,     // They would occupy a storage actor for too long
+    OBSTACLE_FAILED = 1 << 17,           // Preparing them has failed, which the sandbox reports
 
     //  The keys and records
-    OBSTACLE_NO_KEYS = 1 << 19,            // No key says which primary to ask
-    OBSTACLE_SEVERAL_DATABASES = 1 << 20,  // A RUN has only one
-    OBSTACLE_OUT_OF_REACH = 1 << 21,       // Some are in partitions that the primary cannot borrow
-    OBSTACLE_SEVERAL_PARTITIONS = 1 << 22, // No single log entry can hold the changes
-    OBSTACLE_MANY_RECORDS = 1 << 23,       // More than EXEC_RECORDS_SMALL
-    OBSTACLE_MANY_CONDITIONS = 1 << 24,    // Likewise
-    OBSTACLE_OVERSIZE = 1 << 25,           // A stored value may exceed limits.value_max
-    OBSTACLE_SLICED = 1 << 26,             // The changes need several messages (ADR 69)
-    OBSTACLE_RESERVED = 1 << 27,           // The commit takes over the locks of a reservation
+    OBSTACLE_NO_KEYS = 1 << 18,            // No key says which primary to ask
+    OBSTACLE_SEVERAL_DATABASES = 1 << 19,  // A RUN has only one
+    OBSTACLE_OUT_OF_REACH = 1 << 20,       // Some are in partitions that the primary cannot borrow
+    OBSTACLE_SEVERAL_PARTITIONS = 1 << 21, // No single log entry can hold the changes
+    OBSTACLE_MANY_RECORDS = 1 << 22,       // More than EXEC_RECORDS_SMALL
+    OBSTACLE_MANY_CONDITIONS = 1 << 23,    // Likewise
+    OBSTACLE_OVERSIZE = 1 << 24,           // A stored value may exceed limits.value_max
+    OBSTACLE_SLICED = 1 << 25,             // The changes need several messages (ADR 69)
+    OBSTACLE_RESERVED = 1 << 26,           // The commit takes over the locks of a reservation
 };
 
 #define OBSTACLES_TO_LOOKING_AHEAD                                                                           \
@@ -77,7 +76,7 @@ static const unsigned route_ruled_out_by[ROUTE_COUNT] = {
                        | OBSTACLE_REDIRECTED,
     [ROUTE_QUEUE]      = 0,
 
-    [ROUTE_RECORDS]    = OBSTACLE_COMPUTES | OBSTACLE_OLD_FORMAT | OBSTACLE_PUBLISHES | OBSTACLE_LISTS_KEYS
+    [ROUTE_RECORDS]    = OBSTACLE_COMPUTES | OBSTACLE_PUBLISHES | OBSTACLE_LISTS_KEYS
                        | OBSTACLE_SEES_DEFAULT_TTL | OBSTACLE_OVERSIZE,
     [ROUTE_IN_PLACE]   = OBSTACLE_NO_RUN | OBSTACLE_NO_KEYS | OBSTACLE_SEVERAL_DATABASES | OBSTACLE_NOLOOP
                        | OBSTACLE_OUT_OF_REACH | OBSTACLE_LONG_RUNNING | OBSTACLE_ONLY_READS

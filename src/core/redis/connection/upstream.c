@@ -685,14 +685,6 @@ upstream_send_deferred (upstream_t *self, uint32_t slot, uint64_t now)
     return s_move (self, &self->ordinary, it, s_record_of (it));
 }
 
-//  The gateway uses collections only once the cluster has them, so this primary is about to learn that too.
-static bool
-s_is_upgrade_pending (const reply_t *reply)
-{
-    refusal_t reason = reply->status == ZGRID_BADOP ? refusal_of (reply) : REFUSAL_NONE;
-    return reason == REFUSAL_NEEDS_COLLECTIONS || reason == REFUSAL_NEEDS_STRING_COMMANDS;
-}
-
 static uint32_t
 s_slot_of (const upstream_t *self, const reply_t *reply)
 {
@@ -733,8 +725,6 @@ s_receive (upstream_t *self, reply_t *reply, upstream_reply_fn *fn, uint64_t now
         self->stats->late += reply->id != 0;
         return;
     }
-    if (s_is_upgrade_pending (reply))
-        reply->status = ZGRID_TRYAGAIN;
     if (it->denied && reply->status == ZGRID_LOCKED)
         reply->status = ZGRID_DENIED;
     if (s_has_lost_value (it, reply))

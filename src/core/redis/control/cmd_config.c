@@ -15,7 +15,6 @@
 #include "redis/tracking/notify.h"
 #include "redis/gateway/gateway.h"
 #include "redis/notifications/keyspace_event.h"
-#include "protocol/feature.h"
 #include "protocol/status.h"
 
 #define S_WORDS_MAX 256 // Arguments of CONFIG GET: each is matched against all names
@@ -317,7 +316,7 @@ s_notify_all (redis_request_t *request, size_t place, const database_events_t *c
     map_settings_t map;
     uint32_t database = 0;
     const gateway_port_t *port = gateway_port (request_gateway (request));
-    //  Earlier releases accepted the command with any number of databases, so it must not fail.
+    //  Applications send this command at startup, so it succeeds even if not all databases fit in the view.
     if (port->events_left_out && !database_events_fit (change, request_view (request)))
         port->events_left_out (port->arg);
     while (database < change->count
@@ -330,36 +329,33 @@ s_notify_all (redis_request_t *request, size_t place, const database_events_t *c
     return request_send (request, &record, s_notified, place);
 }
 
-//  Makes the databases publish the events. Those that were used here publish no others afterward, and below
-//  FEATURE_DATABASE_EVENTS only they are changed. Returns false if an error was sent.
+//  Makes the databases publish the events. Those that were used here publish no others afterward. Returns
+//  false if an error was sent.
 static bool
 s_notify (redis_request_t *request, size_t place, uint32_t classes)
 {
     gateway_t *gateway = request_gateway (request);
     gateway_group_t *group = gateway_group (gateway);
     const view_t *view = request_view (request);
-    bool changes_all = view && view->level >= FEATURE_DATABASE_EVENTS;
     const database_events_t change = { .name = bytes_str (gateway_config (gateway)->map),
                                        .count = gateway_config (gateway)->databases,
                                        .before = notify_events (gateway),
                                        .after = keyspace_classes_events (classes) };
     buf_t name = BUF_INIT;
-    bool good = !changes_all || s_notify_all (request, place, &change);
+    bool good = !view || s_notify_all (request, place, &change);
     for (uint32_t at = 0; good && at < 64 && at < change.count; at++) {
-        unsigned events = notify_needed_events (gateway, at, classes);
         if (!(group->used >> at & 1) || !gateway_map (gateway, at, &name))
             continue;
         map_settings_t map;
-        bool is_changed = changes_all && database_events_change (&change, view, at, &map);
-        if (view && (is_changed ? &map : view_map (view, buf_bytes (&name)))->events == events)
+        bool is_changed = view && database_events_change (&change, view, at, &map);
+        if (view && (is_changed ? &map : view_map (view, buf_bytes (&name)))->events == change.after)
             continue;
         grid_request_t record = { .op = OP_ADMIN,
-                                  .value = keyspace_event_order (buf_bytes (&name), events,
+                                  .value = keyspace_event_order (buf_bytes (&name), change.after,
                                                                  request_scratch (request)) };
         good = request_send (request, &record, s_notified, place);
     }
     buf_clear (&name);
-    group->has_widened_events = group->watchers[0] > 0;
     gateway_visit (gateway, s_set_classes, &classes);
     return good;
 }

@@ -20,7 +20,6 @@
 #include "base/text/endpoint.h"
 #include "redis/transactions/read_set.h"
 #include "redis/notifications/subscriptions_impl.h"
-#include "protocol/released_features.h"
 
 #define S_STATS 1001 // Marks; smaller ones are databases
 #define S_PROCESS 1000
@@ -28,8 +27,6 @@
 #define S_PROBE_MS 1000
 #define S_COMPARED_MAX 1024 // Subscribed names of one gateway that are compared with those of the others
 #define S_RATE_MS 1000000   // The gateways' rates are scaled to this period, so that they can be added
-#define S_EXPIRES_LEVEL                                                                                      \
-    FEATURE_EXPIRY_COUNTS // From this format level on, SIZE can count the entries that have a TTL
 
 typedef struct {
     uint32_t sections;
@@ -212,13 +209,12 @@ static bool
 s_request_expires (redis_request_t *request, s_info_t *info)
 {
     gateway_t *gateway = request_gateway (request);
-    const view_t *view = gateway_view (gateway);
     uint64_t nonempty = 0;
     info->counting_expires = true;
     for (uint32_t at = 0; at < INFO_DATABASES_MAX; at++)
         nonempty |= (uint64_t) (info->facts.databases[at] > 0) << at;
     gateway_group (gateway)->nonempty |= nonempty;
-    return (view && view->level < S_EXPIRES_LEVEL) || s_request_sizes (request, nonempty, OPT_withttl);
+    return s_request_sizes (request, nonempty, OPT_withttl);
 }
 
 //  Missing values are reported as 0 or omitted: INFO must also work on an unhealthy node.

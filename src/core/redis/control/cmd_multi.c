@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <zgrid_error.h>
 
+#include "redis/transactions/publisher.h"
 #include "redis/transactions/transaction.h"
 #include "redis/topology/cluster_redirect.h"
 #include "redis/commands/commands.h"
@@ -10,10 +11,6 @@
 #include "redis/node/gateway_context.h"
 #include "redis/connection/multi.h"
 #include "redis/scripting/trial.h"
-#include "protocol/feature.h"
-
-#define S_WATCH_LEVEL                                                                                        \
-    FEATURE_MISSING_KEY_VERSIONS // The format level from which all members give versions to missing keys
 
 void
 cmd_multi (redis_request_t *request)
@@ -60,10 +57,7 @@ cmd_exec (redis_request_t *request)
     const command_t *culprit;
     const char *fault;
     char text[256];
-    multi->has_old_hashes = !request_has_collections (request);
-    multi->orders_messages = request_config (request)->audience
-                             && request_has_feature (request, FEATURE_MESSAGE_ORDER);
-    multi->has_old_bitfield = !request_has_feature (request, FEATURE_STRING_EDITS);
+    multi->orders_messages = publisher_is_ordered (request_gateway (request));
     multi->has_default_ttl = s_has_default_ttl (request, multi);
     if (!multi->open)
         request_fail (request, "ERR EXEC without MULTI");
@@ -120,8 +114,7 @@ cmd_watch (redis_request_t *request)
         request_fail (request, why);
         return;
     }
-    bool all_know = gateway_is_at_level (request_gateway (request), S_WATCH_LEVEL);
-    options_t options = { .given = all_know ? OPT_watch : 0 };
+    options_t options = { .given = OPT_watch };
     for (uint32_t at = before; at < multi->watched_count; at++) {
         grid_request_t record = { .op = OP_EXISTS,
                                   .map = request_map (request),

@@ -1,6 +1,5 @@
 //  cmd_pubsub: SUBSCRIBE and its variants, PUBLISH, SPUBLISH, PUBSUB.
 //  SPDX-License-Identifier: MPL-2.0
-#include "protocol/feature.h"
 #include "redis/connection/request_impl.h"
 
 #include "redis/commands/commands.h"
@@ -63,21 +62,9 @@ s_refuse (redis_request_t *request, subscriber_result_t result)
         request_fail (request, REDIS_OOM);
 }
 
-//  Returns false after an error if older members cannot handle the name, which would end their connections.
-static bool
-s_suits_level (redis_request_t *request, subscription_kind_t kind, bytes_t name)
-{
-    size_t size = name.size + (kind == SUBSCRIPTION_SHARD); // Shard channels have a prefix
-    return size <= TOPIC_SHORT_NAME_MAX || request_has_feature (request, FEATURE_LONG_CHANNELS)
-           || request_fail (request, "ERR " TOPIC_TOO_EARLY);
-}
-
 static void
 s_subscribe (redis_request_t *request, subscription_kind_t kind)
 {
-    for (uint32_t at = 1; at < request_count (request); at++)
-        if (!s_suits_level (request, kind, request_arg (request, at)))
-            return;
     subscriber_t *subscriber = redis_connection_subscriber (request_connection (request), true);
     uint32_t had = subscriber_count (subscriber, kind);
     subscriber_result_t result = subscriber ? SUBSCRIBER_OK : SUBSCRIBER_NOMEM;
@@ -172,7 +159,7 @@ cmd_publish (redis_request_t *request)
                               .value = value_bytes (request_arg (request, 2)) };
     if (!subscriptions_name_valid (SUBSCRIPTION_CHANNEL, record.key))
         s_refuse (request, SUBSCRIBER_INVALID);
-    else if (s_suits_level (request, SUBSCRIPTION_CHANNEL, record.key))
+    else
         request_send (request, &record, request_reply_int, 0);
 }
 
@@ -217,8 +204,6 @@ cmd_spublish (redis_request_t *request)
         s_refuse (request, SUBSCRIBER_INVALID);
         return;
     }
-    if (!s_suits_level (request, SUBSCRIPTION_SHARD, name))
-        return;
     uint8_t channel[TOPIC_NAME_MAX];
     channel[0] = REDIS_SHARD_PREFIX;
     memcpy (channel + 1, name.data, name.size);

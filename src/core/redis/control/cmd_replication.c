@@ -203,7 +203,7 @@ cmd_wait (redis_request_t *request)
         request_int (request, s_replicas_in_sync (request));
 }
 
-//  The view says how members sync from format level 5 on. A standalone node knows that anyway.
+//  In a cluster, the view says how each member syncs.
 static bool
 s_syncs_every_write (const gateway_t *gateway)
 {
@@ -236,8 +236,7 @@ cmd_waitaof (redis_request_t *request)
     else if (local && !persists)
         request_fail (request, "ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.");
     else if ((local || replicas) && persists && !is_synced)
-        request_fail (request,
-                      "ERR WAITAOF requires storage.sync=always on every member, and format level 5");
+        request_fail (request, "ERR WAITAOF requires storage.sync=always on every member");
     else {
         resp_write_array (request_writer (request), 2);
         resp_write_int (request_writer (request), is_synced);

@@ -237,8 +237,8 @@ s_run (redis_request_t *request, const script_t *script, uint32_t keys, bool rea
         request_int (request, 0);
     else if (keys == 0 || (script->check == SCRIPT_ABSENT && count == 3 + keys))
         request_fail (request, s_not_words);
-    else if (used > gateway_keys_max (request->gateway))
-        request_fail (request, multi_too_many (gateway_keys_max (request->gateway)));
+    else if (used > EXEC_RECORDS_LARGE)
+        request_fail (request, MULTI_TOO_MANY);
     else if (!cluster_spans (request) && !s_in_one_slot (request, used))
         request_fail (request, "CROSSSLOT Keys in request don't hash to the same slot");
     else if (request->connection->multi.evaluation)

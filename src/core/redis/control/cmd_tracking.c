@@ -30,18 +30,14 @@ s_confirm (redis_request_t *request, uint32_t database, bool fresh)
 }
 
 static void
-s_watch (redis_request_t *request);
-
-static void
-s_on_reply (redis_request_t *request, const reply_t *reply, uint64_t was_shared)
+s_on_reply (redis_request_t *request, const reply_t *reply, uint64_t mark)
 {
+    (void) mark;
     if (reply->status != ZGRID_OK) {
         //  The SELECT or CLIENT TRACKING has taken effect, but its client is told that it has failed.
         redis_connection_close (request_connection (request), CONNECTION_REFUSED);
         request_fail_status (request, reply);
-    } else if (was_shared != tracking_feed_current (request_gateway (request))->is_shared)
-        s_watch (request); // The format level has changed in the meantime
-    else
+    } else
         s_confirm (request, request_database (request), true);
 }
 
@@ -63,13 +59,12 @@ s_watch (redis_request_t *request)
         request_fail (request, "ERR NOT_IN_AP_MODE client tracking is not supported on AP maps");
         return;
     }
-    if (settings && tracking_feed_is_on (gateway, settings)) {
+    if (settings && settings->tracking) {
         s_confirm (request, connection->database, false);
         return;
     }
-    grid_request_t record = tracking_feed_request (gateway, connection->database, request_map (request),
-                                                   request_scratch (request));
-    request_send_as_server (request, &record, s_on_reply, tracking_feed_current (gateway)->is_shared);
+    grid_request_t record = tracking_feed_request (request_map (request), request_scratch (request));
+    request_send_as_server (request, &record, s_on_reply, 0);
 }
 
 void

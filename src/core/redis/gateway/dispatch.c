@@ -21,7 +21,6 @@
 #include "redis/transactions/transaction.h"
 #include "base/text/endpoint.h"
 #include "base/mem.h"
-#include "protocol/feature.h"
 #include "router/pubsub/backlog.h"
 #include "router/pubsub/subscribers.h"
 
@@ -210,8 +209,7 @@ s_fail_exec (redis_request_t *request)
 static bool
 s_may_name_oversize (const redis_request_t *request)
 {
-    return multi_has_keys (request->command) && !(request->command->flags & COMMAND_DENYOOM)
-           && gateway_level (request->gateway) >= FEATURE_OVERSIZE_MOVES;
+    return multi_has_keys (request->command) && !(request->command->flags & COMMAND_DENYOOM);
 }
 
 //  Checked after reading the whole command, so that the connection stays open and the client gets the reason.

@@ -24,7 +24,8 @@
 
 #define S_POSTPONED_MS 10
 #define S_FREED_PER_TURN 4096
-#define S_SAMPLE_MS 1000    // For the instantaneous rates in INFO
+#define S_SAMPLE_MS 1000 // For the instantaneous rates in INFO
+#define S_TRANSACTION_BYTES (UINT64_C (1) << 30)
 #define S_MEMORY_STEPS 1024 // A gateway reports its memory when that changes by this fraction of the limit
 #define S_ROOM_MS 10        // Interval for checking whether other gateways have freed memory
 #define S_KEPT (256u << 10) // Larger buffers are freed after use
@@ -136,6 +137,9 @@ gateway_new (const gateway_config_t *config, const gateway_port_t *port)
     TAILQ_INIT (&self->parts.celery_results->waiting);
     hash_secret (&self->context.secret, config->seed);
     self->context.config = *config;
+    if (!config->transaction_bytes)
+        self->context.config.transaction_bytes = S_TRANSACTION_BYTES;
+    self->context.level = VIEW_LEVEL_OLDEST; // Until a view says that the cluster has been upgraded
     self->context.port = *port;
     self->command_stats.threshold = config->slow ? config->slow : UINT64_MAX;
     self->context.group = self->context.port.group = port->group ? port->group : &self->own_group;
@@ -251,12 +255,6 @@ gateway_set_view (gateway_t *self, view_t **view_p)
         view_destroy (view_p);
         return;
     }
-    //  A member that has left gets views in the format of level 1, but a cluster's level never goes down
-    if (self->context.view && *view_p && (*view_p)->cluster == self->context.view->cluster
-        && (*view_p)->level < self->context.view->level)
-        (*view_p)->level = self->context.view->level;
-    if (*view_p && (*view_p)->level >= COLLECTION_LEVEL)
-        gateway_note_upgrade (self);
     if (self->parts.tracking && !s_has_same_owners (self->context.view, *view_p))
         tracking_lost (self->parts.tracking); // Changes that a member had not reported yet are lost
     view_t *before = self->context.view;

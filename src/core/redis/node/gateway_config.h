@@ -64,7 +64,7 @@ typedef struct {
     uint64_t script_bytes;                      // Most memory of scripts
     bool script_steps_grow, script_bytes_grow;  // Default limits grow with a script's work
     uint64_t script_time;                       // Milliseconds; 0: no limit
-    uint64_t transaction_bytes;                 // 0: commits are never sliced
+    uint64_t transaction_bytes;                 // What one job in a sandbox may read or change; 0: 1 GiB
     //  See router/pubsub/audience.h; NULL: there are no subscribers
     struct audience *audience;
     const char *version;                        // Of Redis, as reported to clients; NULL: GATEWAY_VERSION

@@ -5,7 +5,6 @@
 #ifndef GATEWAY_CONTEXT_H_INCLUDED
 #define GATEWAY_CONTEXT_H_INCLUDED
 
-#include "data/collections/collection.h"
 #include "gateway_config.h"
 
 //  CLIENT PAUSE delays the commands of all connections, or only those that write.
@@ -29,8 +28,7 @@ typedef struct {
     pause_t pause;
     uint64_t full_until, no_spanning_until;
     bool isolated, lacks_lease;
-    bool lacks_collections; // This and the next replace the view's format level in a sandbox, which has none
-    unsigned sandbox_level;
+    unsigned level; // The format level while there is no view, as in a sandbox
 } gateway_context_t;
 
 //  Only for the functions of this header and of gateway_parts.h.
@@ -184,32 +182,12 @@ gateway_is_full (const gateway_t *self)
     return gateway_now (self) < gateway_context (self)->full_until;
 }
 
-//  True on a standalone node, or if the cluster has reached that format level.
-static inline bool
-gateway_is_at_level (const gateway_t *self, unsigned level)
-{
-    return gateway_is_standalone (self) || gateway_view (self)->level >= level;
-}
-
-static inline bool
-gateway_has_collections (const gateway_t *self)
-{
-    const view_t *view = gateway_view (self);
-    return view ? view->level >= COLLECTION_LEVEL : !gateway_context (self)->lacks_collections;
-}
-
+//  The cluster's format level.
 static inline unsigned
 gateway_level (const gateway_t *self)
 {
     const view_t *view = gateway_view (self);
-    return view ? view->level : gateway_context (self)->sandbox_level;
-}
-
-//  The most keys that a transaction or script may use, and the most changes that it may make.
-static inline uint32_t
-gateway_keys_max (const gateway_t *self)
-{
-    return gateway_is_at_level (self, EXEC_LARGE_LEVEL) ? EXEC_RECORDS_LARGE : EXEC_RECORDS_SMALL;
+    return view ? view->level : gateway_context (self)->level;
 }
 
 //  Writes the name of a database's map into `name`. False: out of memory.

@@ -41,9 +41,7 @@ typedef struct {
     _Atomic uint32_t long_scripts;              // On the script thread, or waiting for it
     _Atomic bool is_stopping;                   // That thread is being stopped, which ends its scripts
     _Atomic uint64_t log_second, log_lines;     // Lines of redis.log in that second
-    _Atomic uint32_t watchers[64];              // By database, the gateways whose tracking uses its events
     _Atomic uint32_t tickets, tickets_by_key[4096]; // Of blocked clients (blocking.h)
-    _Atomic bool has_widened_events;            // Tracking has turned on all events of database 0
     _Atomic uint64_t *queued_ms;                // See committer_config_t
     committer_locks_t locks;
     working_memory_t working_memory;

@@ -32,20 +32,18 @@ enum {
     COMMAND_SEES_TTL = 1u << 16,  // See command_sees_ttl
     COMMAND_MAY_WRITE = 1u << 17, // CLIENT PAUSE WRITE delays it, like commands that write
     COMMAND_TOGETHER = 1u << 18,  // One record if its keys are in one slot
-    COMMAND_OLD_HASH = 1u << 20,  // Below format level 3 it is also ALONE (cmd_hash.c)
     COMMAND_REHEARSED = 1u << 19, // Between MULTI and EXEC it runs on copies of its keys (trial.h)
-    COMMAND_LISTS_KEYS = 1u << 21,     // Lists or counts the keys of a database
-    COMMAND_NEEDS_CLUSTER = 1u << 22,  // Rejected until the member is ready, even though it has LOADING
-    COMMAND_STATELESS = 1u << 23,      // Uses neither data nor the connection, so scripts may call it
-    COMMAND_KEEPS_CACHING = 1u << 24,  // Leaves a preceding CLIENT CACHING in effect for the next command
-    COMMAND_CHANGES_USER = 1u << 25,   // May change the connection's user or that user's permissions
-    COMMAND_WAITS_FOR_LOCK = 1u << 26, // Its client counts as blocked until the reply
-    COMMAND_TOPOLOGY = 1u << 27,       // Cluster clients route their requests by its reply
-    COMMAND_ALL_DATABASES = 1u << 28,  // Requires write permission for every database
-    COMMAND_OLD_BITFIELD = 1u << 29,   // Below format level 5 it is also ALONE and REHEARSED
-    COMMAND_CHAINS = 1u << 30,         // Despite ALONE, it is prepared while earlier scripts are running
+    COMMAND_LISTS_KEYS = 1u << 20,     // Lists or counts the keys of a database
+    COMMAND_NEEDS_CLUSTER = 1u << 21,  // Rejected until the member is ready, even though it has LOADING
+    COMMAND_STATELESS = 1u << 22,      // Uses neither data nor the connection, so scripts may call it
+    COMMAND_KEEPS_CACHING = 1u << 23,  // Leaves a preceding CLIENT CACHING in effect for the next command
+    COMMAND_CHANGES_USER = 1u << 24,   // May change the connection's user or that user's permissions
+    COMMAND_WAITS_FOR_LOCK = 1u << 25, // Its client counts as blocked until the reply
+    COMMAND_TOPOLOGY = 1u << 26,       // Cluster clients route their requests by its reply
+    COMMAND_ALL_DATABASES = 1u << 27,  // Requires write permission for every database
+    COMMAND_CHAINS = 1u << 28,         // Despite ALONE, it is prepared while earlier scripts are running
+    COMMAND_MOVES = 1u << 29,          // Adds to its second key, although it lacks DENYOOM
 };
-#define COMMAND_MOVES (1u << 31) // Adds to its second key, although it lacks DENYOOM
 
 //  ACL categories, for commands whose flags and group do not already imply them.
 enum {

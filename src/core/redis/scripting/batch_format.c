@@ -16,7 +16,7 @@ batch_encode_request (const batch_request_t *request, buf_t *out)
 {
     buf_reset (out);
     wire_add_array (out, S_REQUEST_FIELDS);
-    wire_add_bytes (out, request->commands); // The older form of RUN begins with a number
+    wire_add_bytes (out, request->commands);
     wire_add_uint (out, request->protocol);
     wire_add_uint (out, request->seed);
     wire_add_uint (out, request->flags);

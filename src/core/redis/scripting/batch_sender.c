@@ -5,7 +5,6 @@
 #include <zgrid_error.h>
 
 #include "base/fault_rules.h"
-#include "protocol/feature.h"
 #include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_access.h"
 #include "redis/connection/request_impl.h"
@@ -17,8 +16,7 @@ batch_sender_rights (const redis_connection_t *connection)
 {
     const gateway_t *gateway = connection->gateway;
     bytes_t map = buf_bytes (&connection->map);
-    if (gateway_level (gateway) < FEATURE_BATCHES || !gateway_view (gateway)
-        || view_map (gateway_view (gateway), map)->mode != MAP_CP)
+    if (!gateway_view (gateway) || view_map (gateway_view (gateway), map)->mode != MAP_CP)
         return 0;
     if (!gateway_users (gateway) || users_may (connection->user, RIGHT_BOTH, map))
         return RIGHT_BOTH;

@@ -1,6 +1,6 @@
 //  commit_size: adds up what a sandbox's changes will need in each partition when they are committed. A
 //  primary refuses single records once a transaction has grown too large, and executes the others, so such
-//  a transaction must not be sent at all.
+//  a transaction has to be committed in slices.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef COMMIT_SIZE_H_INCLUDED
 #define COMMIT_SIZE_H_INCLUDED

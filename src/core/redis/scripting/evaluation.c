@@ -7,7 +7,6 @@
 #include <zgrid_error.h>
 
 #include "base/mem.h"
-#include "protocol/feature.h"
 #include "redis/topology/cluster_redirect.h"
 #include "redis/transactions/optimistic_memory.h"
 #include "job_offer.h"
@@ -190,8 +189,7 @@ s_finish (optimistic_t *attempt, const reply_t *outcome)
         && self->intercept (attempt->request, outcome,
                             self->job.count ? buf_bytes (&self->job.steps[0].reply) : bytes_of (NULL, 0)))
         return;
-    bool has_read_too_much = self->job.sandbox.may_slice && attempt->bytes > attempt->bytes_max
-                             && outcome->status == ZGRID_TOOBIG;
+    bool has_read_too_much = attempt->bytes > attempt->bytes_max && outcome->status == ZGRID_TOOBIG;
     if (self->then)
         self->then (attempt->request, outcome, has_read_too_much ? MULTI_TOO_LARGE : NULL);
     else if (has_read_too_much)
@@ -249,7 +247,7 @@ s_key_fault (const evaluation_t *self, bytes_t name)
 {
     const read_set_t *keys = &self->attempt.keys;
     if (keys->count >= self->job.sandbox.keys_max)
-        return multi_too_many (self->job.sandbox.keys_max);
+        return MULTI_TOO_LARGE;
     if (keys->count && !self->may_span && slot_of_key (name) != slot_of_key (buf_bytes (&keys->keys[0].name)))
         return "CROSSSLOT Keys in request don't hash to the same slot";
     return NULL;
@@ -531,7 +529,7 @@ s_run (optimistic_t *attempt)
     job->sandbox.moment.wall = read_set_last_valid (&attempt->keys, gateway_moment (gateway)->wall);
     sandbox_time_prepare (&self->time, &attempt->keys, gateway_config (gateway)->script_clock,
                           *gateway_moment (gateway), job->scripts);
-    job->sandbox.level = view ? view->level : FEATURE_COLLECTIONS;
+    job->sandbox.level = gateway_level (gateway);
     uint64_t limit = gateway_config (gateway)->script_time,
              spent = self->long_since
                          ? gateway_now (gateway) - attempt->memory_wait.total_ms - self->long_since
@@ -802,18 +800,15 @@ evaluation_new (redis_request_t *exec, transaction_outcome_fn *then)
     self->database = exec->connection->database;
     self->texts.index.secret = self->listing.pages.index.secret = gateway_secret (gateway);
     self->job.protocol = exec->connection->protocol;
+    uint32_t keys_max = (uint32_t) (config->transaction_bytes / OPTIMISTIC_KEY_BYTES);
     self->job.sandbox = (rehearsal_script_t) { .keys = &self->attempt.keys,
                                                .listing = &self->listing,
                                                .time = &self->time,
-                                               .keys_max = gateway_keys_max (gateway),
+                                               .keys_max = keys_max,
                                                .changes = &self->attempt.changes,
                                                .claim = s_claim_changes,
                                                .arg = self };
-    if (config->transaction_bytes && gateway_level (gateway) >= FEATURE_SLICES) {
-        self->job.sandbox.may_slice = true;
-        self->job.sandbox.keys_max = (uint32_t) (config->transaction_bytes / OPTIMISTIC_KEY_BYTES);
-        self->attempt.bytes_max = config->transaction_bytes;
-    }
+    self->attempt.bytes_max = config->transaction_bytes;
     if (s_scripting (gateway))
         self->job.seed = ++gateway_parts (gateway)->scripting->seed * 2654435761u;
     else
@@ -842,8 +837,7 @@ s_add_step (evaluation_t *self, redis_request_t *request)
     request->pending += self->then != NULL;
     const map_settings_t *settings = gateway_map_settings (request->gateway, self->database);
     //  A single command accesses all of its keys, but scripts and transactions may only ask about some.
-    if (settings && settings->idle && (self->then || request->command->flags & COMMAND_CHAINS)
-        && gateway_level (request->gateway) >= FEATURE_PEEK)
+    if (settings && settings->idle && (self->then || request->command->flags & COMMAND_CHAINS))
         self->attempt.keys.peeks = true;
     job->steps[job->count] = (script_step_t) { .request = request,
                                                .args = request->args,
@@ -908,13 +902,10 @@ evaluation_start (evaluation_t *self)
     const redis_request_t *request = self->attempt.request;
     const read_set_t *keys = &self->attempt.keys;
     uint32_t slot = keys->count ? slot_of_key (buf_bytes (&keys->keys[0].name)) : 0;
-    const char *why = keys->count > self->job.sandbox.keys_max ? multi_too_many (self->job.sandbox.keys_max)
-                                                               : NULL;
+    const char *why = keys->count > self->job.sandbox.keys_max ? MULTI_TOO_LARGE : NULL;
     for (uint32_t at = 1; !why && at < keys->count && !cluster_spans (request); at++)
         if (slot_of_key (buf_bytes (&keys->keys[at].name)) != slot)
             why = "CROSSSLOT Keys in request don't hash to the same slot";
-    if (self->job.scripts == 0 && !self->job.sandbox.may_slice)
-        self->attempt.bytes_max = gateway_config (request->gateway)->value_max;
     if (why)
         s_fail (self, why);
     else

@@ -7,7 +7,6 @@
 
 #include "base/text/glob.h"
 #include "base/mem.h"
-#include "protocol/feature.h"
 #include "router/pubsub/audience.h"
 #include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_access.h"
@@ -126,8 +125,6 @@ s_find (const executor_t *self, const bytes_t *args, uint32_t count)
 {
     const command_t *command = rehearsal_find_for_scripts (args, count);
     uint32_t forbidden = COMMAND_LISTS_KEYS | (self->is_read_only ? COMMAND_WRITE : 0);
-    if (gateway_level (self->gateway) < FEATURE_STRING_EDITS) // BITFIELD then needs a commit of its own
-        forbidden |= COMMAND_OLD_BITFIELD;
     if (!command || !command_has_arity (command, count) || command->flags & forbidden)
         return NULL;
     bool reads_streams = command->group == COMMAND_GROUP_STREAM && command->flags & COMMAND_MOVABLEKEYS;

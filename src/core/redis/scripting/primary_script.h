@@ -1,15 +1,6 @@
 //  primary_script: the operation RUN, which executes Redis commands and scripts in place at the primary of
 //  their keys (executor.h). The reply is recorded like that of any write, so a retry does not run them again.
-//
-//  Gateways send a batch (batch_format.h). Those of releases 0.3 and 0.4 use an older form:
-//
-//      request = [protocol, seed, one slot only, (key count + 1 or 0, read only, script, [arguments])…]
-//      reply   = [lines logged, log, (reply, messages)…]
-//
-//  A key count of 0 stands for a command of a transaction. A script is given by its SHA-1 in hexadecimal
-//  digits, or by an array that holds its text. NOTFOUND asks for the text. MISMATCH without an error text
-//  means that nothing was done and the gateway has to run the job itself; its value is an
-//  in_place_outcome_t.
+//  Its value is a batch (batch_format.h).
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef PRIMARY_SCRIPT_H_INCLUDED
 #define PRIMARY_SCRIPT_H_INCLUDED

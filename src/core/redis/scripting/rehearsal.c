@@ -9,7 +9,6 @@
 #include "redis/connection/acl.h"
 #include "base/text/args.h"
 #include "base/mem.h"
-#include "protocol/feature.h"
 #include "data/collections/collection.h"
 #include "redis/connection/far_expiry.h"
 #include "redis/connection/connection_impl.h"
@@ -150,7 +149,7 @@ s_will_run_again (void *arg)
 static bool
 s_is_final (const rehearsal_t *self)
 {
-    return self->caller.is_last && self->script->may_slice && !rehearsal_lacks (self);
+    return self->caller.is_last && !rehearsal_lacks (self);
 }
 
 //  For gateway_port_t.own_keys. A run with a budget may be cut off at any point.
@@ -276,13 +275,13 @@ rehearsal_begin (rehearsal_t *self, const rehearsal_script_t *script)
     self->owners.secret = gateway_secret (self->gateway);
     self->work = script->work ? script->work : INT64_MAX;
     self->cost = self->name_bytes = self->built = self->claimed = 0;
-    self->last_hash = self->published = 0;
+    self->published = 0;
     self->lacks_enough = self->lacks_memory = self->has_skipped = self->has_released = false;
     self->fault = NULL;
     self->oversize = read_set_oversize (script->keys, gateway_config (self->gateway)->value_max);
     self->storage->largest_accepted = self->oversize.largest;
-    script->changes->has_oversize = self->oversize.largest && script->level >= FEATURE_OVERSIZE_MOVES;
-    script->changes->is_whole = true; // At every level, because older members ignore unknown options
+    script->changes->has_oversize = self->oversize.largest != 0;
+    script->changes->is_whole = true;
     commit_size_reset (self->commit_size);
     script->listing->work = 0;
     buf_reset (&script->listing->query);
@@ -342,7 +341,7 @@ s_delete_copies (rehearsal_t *self)
 void
 rehearsal_end (rehearsal_t *self)
 {
-    self->script->changes->is_sliced = self->script->may_slice && s_needs_slices (self);
+    self->script->changes->is_sliced = s_needs_slices (self);
     key_index_clear (&self->owners);
     if (self->has_released)
         read_set_forget_nodes (self->script->keys);
@@ -368,36 +367,16 @@ rehearsal_speak (rehearsal_t *self, unsigned protocol)
     self->connection->protocol = protocol;
 }
 
-//  The transaction would be refused in the end, but the script must not fill the memory until then.
-static bool
-s_is_too_large (const rehearsal_t *self)
-{
-    const rehearsal_script_t *script = self->script;
-    return script->memory
-           && script->changes->records.size + self->published
-                  > gateway_config (self->gateway)->value_max + script->memory;
-}
-
 const char *
 rehearsal_fault (const rehearsal_t *self)
 {
     if (self->fault)
         return self->fault;
     const exec_value_t *changes = self->script->changes;
-    //  Before an upgrade is finished, a primary may refuse that record and still execute the others.
-    if (self->oversize.largest && !changes->has_oversize
-        && changes->largest_record > gateway_config (self->gateway)->value_max)
-        return REHEARSAL_TOO_LARGE;
-    if (self->script->may_slice) {
-        uint64_t most = gateway_config (self->gateway)->transaction_bytes;
-        if (changes->total_cost > most || changes->records.size > most)
-            return MULTI_TOO_LARGE;
-        return self->published > gateway_config (self->gateway)->value_max
-                                     + gateway_config (self->gateway)->script_bytes
-                   ? REHEARSAL_TOO_LARGE
-                   : NULL;
-    }
-    return s_is_too_large (self) || commit_size_is_exceeded (self->commit_size) ? REHEARSAL_TOO_LARGE : NULL;
+    const gateway_config_t *config = gateway_config (self->gateway);
+    if (changes->total_cost > config->transaction_bytes || changes->records.size > config->transaction_bytes)
+        return MULTI_TOO_LARGE;
+    return self->published > config->value_max + config->script_bytes ? REHEARSAL_TOO_LARGE : NULL;
 }
 
 //  A script can rethrow an error only as a string, so the text is all that shows whether it is the same one.
@@ -622,9 +601,7 @@ s_run_whole (rehearsal_t *self, bytes_t *reply)
 {
     const exec_value_t *changes = self->script->changes;
     uint32_t before = changes->records_count;
-    //  Most changes of a small hash are never sent (s_add_change).
-    self->counts_changes = self->script->level >= FEATURE_COLLECTIONS
-                           || self->last->command->group != COMMAND_GROUP_HASH;
+    self->counts_changes = true;
     self->was_too_big = false;
     bool has_run = s_run (self, self->last);
     self->counts_changes = false;
@@ -653,7 +630,7 @@ rehearsal_call (rehearsal_t *self, const bytes_t *args, uint32_t count, bytes_t 
     command_keys (command, args, count, &keys);
     if (command->flags & COMMAND_WRITE
         && self->script->changes->records_count + keys.count > self->script->keys_max)
-        self->fault = multi_too_many (self->script->keys_max);
+        self->fault = MULTI_TOO_LARGE;
     if (rehearsal_fault (self))
         return s_answer (self, rehearsal_fault (self), reply);
     if (!s_load (self, command, args, count))

@@ -37,12 +37,11 @@ typedef struct {
     uint32_t keys_max;  // More changes than this are refused
     const struct user
         *user;     // Who runs the script, for rehearsal_permits. NULL: unknown, so that call spoils the run
-    size_t memory; // What one command may read, and the changes may exceed limits.value_max by; 0: no limit
+    size_t memory; // What one command may read; 0: no limit
     timestamps_t moment;
     sandbox_time_t *time;  // For TIME
     unsigned level;        // The cluster's format level
     int64_t work;          // The budget of its collection commands (pages_source_t); 0: no limit
-    bool may_slice;        // The changes may be committed in slices, up to gateway.transaction_bytes
     exec_value_t *changes; // Gets the changes, in order
     rehearsal_log_t *log;  // Gets lines of rehearsal_log. NULL: there are none
     //  Reads a key that is not in the set, and adds it. Returns NULL if that is impossible at once. May be
@@ -53,6 +52,7 @@ typedef struct {
     bool (*claim) (void *arg, uint64_t bytes);
     void *arg;
 } rehearsal_script_t;
+
 void
 rehearsal_begin (rehearsal_t *self, const rehearsal_script_t *script);
 

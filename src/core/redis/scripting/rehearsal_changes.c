@@ -18,8 +18,8 @@ static bool
 s_repeat_collection (rehearsal_t *self, grid_request_t record, int64_t ttl)
 {
     exec_value_t *changes = self->script->changes;
-    options_t options = request_with_cause (self->last, far_expiry_keep_ttl (ttl), LOG_CAUSE_STEP);
-    options_t step = request_with_cause (self->last, (options_t) { 0 }, LOG_CAUSE_STEP);
+    options_t options = request_with_cause (far_expiry_keep_ttl (ttl), LOG_CAUSE_STEP);
+    options_t step = request_with_cause ((options_t) { 0 }, LOG_CAUSE_STEP);
     const grid_request_t removal = { OP_DEL, record.map, record.key, true, value_nil (), &step }, expiry = {
         OP_PEXPIRE, record.map, record.key, true, value_int ((int64_t) options.time), &options
     };
@@ -58,7 +58,7 @@ s_repeat_move (rehearsal_t *self, const request_t *request)
     grid_request_t record = {
         OP_GET, elsewhere ? given.into : request->map, request->value.bytes, true, value_nil (), &asked
     };
-    options_t named = request_with_cause (self->last, (options_t) { 0 }, request->op);
+    options_t named = request_with_cause ((options_t) { 0 }, request->op);
     const grid_request_t removal = { OP_DEL, request->map, request->key, true, value_nil (), &named };
     exec_value_t *changes = self->script->changes;
     reply_t reply;
@@ -69,14 +69,14 @@ s_repeat_move (rehearsal_t *self, const request_t *request)
         return;
     }
     int64_t ttl = meta_decode (reply.meta, &meta) && meta.given & META_ttl ? meta.ttl : -1;
-    options_t options = request_with_cause (self->last, far_expiry_keep_ttl (ttl), request->op);
+    options_t options = request_with_cause (far_expiry_keep_ttl (ttl), request->op);
     record.options = &named;
     if (reply.value.kind != VALUE_TREE)
         exec_value_record (changes, &(grid_request_t) { OP_PUT, record.map, record.key, true, reply.value,
                                                         options.given ? &options : NULL });
     else if (!s_repeat_collection (self, record, ttl))
         changes->records.failed = true;
-    options_t step = request_with_cause (self->last, (options_t) { 0 }, LOG_CAUSE_STEP);
+    options_t step = request_with_cause ((options_t) { 0 }, LOG_CAUSE_STEP);
     if (ttl == -1) // Those records give it the map's default TTL, which is right only for TTL_PENDING
         exec_value_record (
             changes, &(grid_request_t) { OP_PERSIST, record.map, record.key, true, value_nil (), &step });
@@ -98,34 +98,13 @@ s_repeat_update (rehearsal_t *self, const request_t *request, const reply_t *rep
     }
     options_t named = { 0 };
     if (collection_command_of (request->value) == &collection_commands[COLLECTION_SPOP])
-        named = request_with_cause (self->last, named, LOG_CAUSE_COLLECTION + COLLECTION_SPOP);
+        named = request_with_cause (named, LOG_CAUSE_COLLECTION + COLLECTION_SPOP);
     const grid_request_t record = {
         OP_UPDATE, request->map, request->key, true, { .kind = VALUE_TREE, .bytes = buf_bytes (pinned) },
         &named
     };
     exec_value_record (self->script->changes, &record);
     self->script->changes->records.failed |= pinned->failed;
-}
-
-//  Each change of a hash stores the whole hash, so only the last of consecutive changes needs to be sent.
-static void
-s_add_change (rehearsal_t *self, const request_t *record)
-{
-    exec_value_t *changes = self->script->changes;
-    bool stores_hash = record->op == OP_PUT && self->last->command->group == COMMAND_GROUP_HASH;
-    request_t before;
-    if (stores_hash && self->last_hash && !changes->records.failed) {
-        size_t offset = self->last_hash - 1;
-        mp_reader_t reader = mp_of (
-            bytes_of (changes->records.data + offset, changes->records.size - offset));
-        if (wire_next_request (&reader, &before) == WIRE_RECORD && mp_at_end (&reader)
-            && bytes_equal (before.key, record->key) && bytes_equal (before.map, record->map)) {
-            changes->records.size = offset;
-            changes->records_count--;
-        }
-    }
-    self->last_hash = stores_hash ? changes->records.size + 1 : 0;
-    exec_value_repeat (changes, record);
 }
 
 //  An EXPIRE is repeated without its condition. The condition held for the copy, but might not for the real
@@ -159,10 +138,10 @@ s_repeat (rehearsal_t *self, const request_t *request)
         && slot_of_key (request->key) != slot_of_key (request->value.bytes))
         s_repeat_move (self, request);
     else if (request->op != OP_EXEC)
-        s_add_change (self, request);
+        exec_value_repeat (self->script->changes, request);
     else if (mp_array (&reader, &parts) && mp_skip (&reader) && mp_array (&reader, &parts))
         while (parts-- && wire_next_request (&reader, &record) == WIRE_RECORD)
-            s_add_change (self, &record);
+            exec_value_repeat (self->script->changes, &record);
 }
 
 //  Deleting a missing key changes no copy, but has to reach the primary to revoke the key's load ticket.

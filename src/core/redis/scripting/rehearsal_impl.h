@@ -34,7 +34,6 @@ struct rehearsal {
     buf_t plain;       // A reply of the rehearsal itself
     buf_t moved;       // What RENAME or COPY has stored, or a page of a listing
     buf_t map;
-    size_t last_hash; // Offset of the last change plus 1, if that change has stored a hash
     commit_size_t *commit_size;
     bool counts_changes;          // The storage is executing a command, and not copying a key
     char failure[WIRE_ERROR_MAX]; // The error of a command that has failed halfway

@@ -10,11 +10,8 @@
 #include "redis/node/gateway_context.h"
 #include "redis/connection/request_impl.h"
 #include "slots.h"
-#include "protocol/released_features.h"
 
 #define S_NO_SLOT UINT32_MAX
-#define S_LEVEL                                                                                              \
-    FEATURE_CROSS_SLOT // Of the cluster, from which on all members know transactions over several slots
 
 //  "host:port"; the port follows the last colon.
 static void
@@ -175,8 +172,7 @@ cluster_note_probe (gateway_t *gateway)
 bool
 cluster_spans (const redis_request_t *request)
 {
-    return !cluster_is_aware (request->connection)
-           && gateway_is_at_level (request_gateway (request), S_LEVEL);
+    return !cluster_is_aware (request->connection);
 }
 
 bool

@@ -40,8 +40,7 @@ bool
 void
 cluster_note_probe (gateway_t *gateway);
 
-//  True if this client may use keys of several slots in one transaction: it does not know clusters, and all
-//  members know such transactions (doc/dev/formats.md).
+//  True if this client may use keys of several slots in one transaction, because it is not a cluster client.
 bool
     cluster_spans (const redis_request_t *request);
 

@@ -14,18 +14,11 @@ notify_events (const gateway_t *gateway)
                : 0;
 }
 
-unsigned
-notify_needed_events (const gateway_t *gateway, uint32_t database, uint32_t classes)
-{
-    return gateway_group (gateway)->watchers[database] ? MAP_EVENT_ALL : keyspace_classes_events (classes);
-}
-
 void
 notify_check (gateway_t *self)
 {
     notify_t *notify = gateway_parts (self)->notify;
-    bool same = notify_events (self) == notify_needed_events (self, 0, notify->classes)
-                || (notify_events (self) == MAP_EVENT_ALL && gateway_group (self)->has_widened_events);
+    bool same = notify_events (self) == keyspace_classes_events (notify->classes);
     if (!notify->set || same) {
         notify->seen = same;
         return;

@@ -24,10 +24,6 @@ notify_classes (const gateway_t *gateway);
 //  Returns the events that the map of database 0 publishes.
 unsigned
 notify_events (const gateway_t *gateway);
-//  Returns what the map of a database has to publish for these classes. Below format level 4, tracking needs
-//  all of its events.
-unsigned
-notify_needed_events (const gateway_t *gateway, uint32_t database, uint32_t classes);
 //  Compares the setting with a new view.
 void
 notify_check (gateway_t *self);

@@ -78,15 +78,14 @@ struct tracking {
     LIST_HEAD (, tracker) trackers;
     uint64_t trackers_count;
     prefix_table_t prefixes;
-    uint64_t left_at;            // When there was a tracker last
-    uint64_t watched;            // Databases, as a bit mask
-    const tracking_feed_t *feed; // Of those databases
-    uint64_t asked;              // Those whose maps are asked to publish their changes again
-    redis_request_t asker;       // Receives the replies
-    uint64_t fresh_until;        // Boot clock
-    uint64_t events;             // So far
-    s_change_t present;          // The event that is being told
-    tracker_t *writer;           // Has made it with NOLOOP, and tracks the key
+    uint64_t left_at;      // When there was a tracker last
+    uint64_t watched;      // Databases, as a bit mask
+    uint64_t asked;        // Those whose maps are asked to publish their changes again
+    redis_request_t asker; // Receives the replies
+    uint64_t fresh_until;  // Boot clock
+    uint64_t events;       // So far
+    s_change_t present;    // The event that is being told
+    tracker_t *writer;     // Has made it with NOLOOP, and tracks the key
     bool lost;
     s_watch_t watches[64];
     event_heartbeat_monitor_t heartbeats;
@@ -536,7 +535,7 @@ s_follow (tracking_t *self, uint32_t database, bool on)
     self->watches[database] = (s_watch_t) { .map_hash = hash_bytes (buf_bytes (&map)),
                                             .began_at = gateway_now (gateway),
                                             .barrier = gateway_subscriptions (gateway)->sent + 1 };
-    tracking_feed_follow (self->feed, gateway, database, map.failed ? bytes_str ("") : buf_bytes (&map), on);
+    tracking_feed_follow (gateway, map.failed ? bytes_str ("") : buf_bytes (&map), on);
     buf_clear (&map);
 }
 
@@ -551,8 +550,6 @@ tracking_watch (gateway_t *gateway, uint32_t database, bool fresh)
         self->fresh_until = until;
     if (!begins)
         return;
-    if (!self->watched)
-        self->feed = tracking_feed_current (gateway);
     self->watched |= UINT64_C (1) << database;
     s_follow (self, database, true);
 }
@@ -805,8 +802,8 @@ tracking_message (tracking_t *self, bytes_t topic, bytes_t body)
     bool broken;
     if (!self->watched || topic_read (topic, &channel) != TOPIC_CHANNEL || !message_open (body, &reader))
         return;
-    bool heartbeats = s_database_of (self, channel, self->feed->heartbeats, &database);
-    if (!heartbeats && !s_database_of (self, channel, self->feed->changes, &database))
+    bool heartbeats = s_database_of (self, channel, EVENT_HEARTBEAT_TRACKING_CHANNEL, &database);
+    if (!heartbeats && !s_database_of (self, channel, KEY_EVENT_TRACKING_CHANNEL, &database))
         return;
     while (message_next (&reader, &message, &broken)) {
         event_heartbeat_source_t source = { message.publisher, database };
@@ -818,8 +815,6 @@ tracking_message (tracking_t *self, bytes_t topic, bytes_t body)
     }
 }
 
-//  Members of older releases send no heartbeats. Until the upgrade is finished, only those are expected to
-//  that have sent one before.
 static bool
 s_is_silent (const tracking_t *self, node_id_t member, uint64_t now)
 {
@@ -828,9 +823,8 @@ s_is_silent (const tracking_t *self, node_id_t member, uint64_t now)
             continue;
         uint64_t heard_at = self->watches[database].began_at;
         event_heartbeat_source_t source = { member, database };
-        bool expected = event_heartbeat_monitor_heard (&self->heartbeats, source, &heard_at)
-                        || gateway_view (self->gateway)->level >= EVENT_HEARTBEAT_LEVEL;
-        if (expected && now >= heard_at + S_SILENCE_MS)
+        (void) event_heartbeat_monitor_heard (&self->heartbeats, source, &heard_at);
+        if (now >= heard_at + S_SILENCE_MS)
             return true;
     }
     return false;
@@ -886,20 +880,6 @@ s_requested_again (redis_request_t *asker, const reply_t *reply, uint64_t databa
         s_unwatch (self, UINT64_C (1) << database);
 }
 
-//  Moves to the feed of a new format level. Changes can be lost in between.
-static void
-s_change_feed (tracking_t *self)
-{
-    uint64_t databases = self->watched;
-    self->asked = 0; // Those requests are for the old feed
-    s_unwatch (self, databases);
-    for (uint32_t database = 0; database < 64; database++)
-        if (databases >> database & 1)
-            tracking_watch (self->gateway, database, true);
-    gateway_subscriptions (self->gateway)->wanted = gateway_subscriptions (self->gateway)->sent + 1;
-    self->lost = true;
-}
-
 void
 tracking_set_view (tracking_t *self)
 {
@@ -911,14 +891,12 @@ tracking_set_view (tracking_t *self)
         self->restoring = view->restoring;
         self->lost = true; // A restore replaces entries without events
     }
-    if (self->watched && self->feed != tracking_feed_current (gateway))
-        s_change_feed (self);
     for (uint32_t database = 0; view && database < 64; database++) {
         uint64_t bit = UINT64_C (1) << database;
         if (!(self->watched & ~self->asked & bit) || !gateway_map (gateway, database, &map)
-            || tracking_feed_is_on (gateway, view_map (view, buf_bytes (&map))))
+            || view_map (view, buf_bytes (&map))->tracking)
             continue;
-        grid_request_t record = tracking_feed_request (gateway, database, buf_bytes (&map), &tree);
+        grid_request_t record = tracking_feed_request (buf_bytes (&map), &tree);
         self->lost = true;
         if (upstream_add (gateway_parts (gateway)->upstream, &self->asker, &record, NULL, s_requested_again,
                           database, gateway_now (gateway)))

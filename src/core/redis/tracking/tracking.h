@@ -115,7 +115,7 @@ void
 //  Some events may be missing.
 void
     tracking_lost (tracking_t *self);
-//  The gateway has a new view. Maps that do not publish all events any more are asked to.
+//  The gateway has a new view. It turns a map's `tracking` switch on again if that has been reset.
 void
     tracking_set_view (tracking_t *self);
 //  Returns the milliseconds until the next call; UINT64_MAX: none.

@@ -299,7 +299,7 @@ s_note_size (optimistic_t *self, read_key_t *key, uint64_t size)
         s_note_failure (self, ZGRID_TOOBIG, bytes_of (NULL, 0));
 }
 
-//  Older primaries report only the remaining time.
+//  An AP map reports only the remaining time.
 static uint64_t
 s_expiry_of (const gateway_t *gateway, const meta_t *meta)
 {
@@ -385,16 +385,8 @@ s_count_read (redis_request_t *request, const reply_t *reply, uint64_t mark)
 }
 
 static void
-s_read_key (redis_request_t *request, const read_key_t *key, uint32_t position);
-
-static void
 s_key_read (redis_request_t *request, const reply_t *reply, uint64_t position)
 {
-    if (reply_found_collection (reply)) { // The cluster was upgraded after the key had been requested
-        request_note_upgrade (request);
-        s_read_key (request, &s_of (request)->keys.keys[position], (uint32_t) position);
-        return;
-    }
     s_store_key (request, reply, (uint32_t) position);
     s_count_read (request, reply, 0);
 }
@@ -456,11 +448,10 @@ s_read_key (redis_request_t *request, const read_key_t *key, uint32_t position)
 {
     //  Only the primary knows the version of a missing key
     bool absent = read_key_watches_absence (key);
-    options_t options = { .given = OPT_withttl | (absent ? OPT_watch : 0)
-                                   | (gateway_has_collections (request->gateway) ? OPT_nodes : 0) };
+    options_t options = { .given = OPT_withttl | OPT_nodes | (absent ? OPT_watch : 0) };
     value_t wanted = node_cache_request (key->nodes, gateway_words (request->gateway));
     buf_t *map = request_scratch (request);
-    options.count = options.given & OPT_nodes ? read_set_limit (&s_of (request)->keys, key) : 0;
+    options.count = read_set_limit (&s_of (request)->keys, key);
     options.given |= (options.count ? OPT_count : 0) | read_set_peek_option (&s_of (request)->keys, key);
     if (!gateway_words (request->gateway)->failed && gateway_map (request->gateway, key->database, map)) {
         grid_request_t get = { OP_GET, buf_bytes (map), buf_bytes (&key->name), true, wanted, &options };
@@ -534,7 +525,7 @@ s_may_reserve (const optimistic_t *self)
         if (acl_check_record (request->connection->user, &get) != ACL_ALLOWED)
             return false;
     }
-    return gateway_is_at_level (request->gateway, EXEC_LARGE_LEVEL);
+    return true;
 }
 
 static bool
@@ -568,14 +559,13 @@ static bool
 s_yields_to_claims (const optimistic_t *self)
 {
     const gateway_t *gateway = self->request->gateway;
-    return gateway_level (gateway) >= FEATURE_SHARED_COMMITS && self->conflicts < S_CONFLICTS_MAX / 2
+    return self->conflicts < S_CONFLICTS_MAX / 2
            && gateway_now (gateway) + gateway_config (gateway)->deadline * 3 / 4 < self->deadline;
 }
 
 static void
 s_read (optimistic_t *self)
 {
-    bool is_paged = gateway_level (self->request->gateway) >= FEATURE_NODE_PAGES;
     if (!self->conflicts || self->cannot_reserve || self->has_met_claim || !s_may_reserve (self))
         optimistic_unlock (self);
     else if (!self->reservation
@@ -587,7 +577,7 @@ s_read (optimistic_t *self)
     for (uint32_t at = 0; at < self->keys.count; at++) {
         read_key_t *key = &self->keys.keys[at];
         key->reserved = self->reservation && s_is_lockable (key, at);
-        self->bytes += (key->known ? key->value.size : 0) + (is_paged ? node_cache_bytes (key->nodes) : 0);
+        self->bytes += (key->known ? key->value.size : 0) + node_cache_bytes (key->nodes);
     }
     if (!self->reservation)
         s_read_unlocked (self);
@@ -881,32 +871,6 @@ optimistic_commit (optimistic_t *self)
         request->on_orphan_reply = s_committed_orphan;
         transaction_send (request, changes, s_committed, 0);
     }
-}
-
-static void
-s_record_committed (redis_request_t *request, const reply_t *reply, uint64_t mark)
-{
-    (void) mark;
-    if (reply->status == ZGRID_MISMATCH || reply->status == ZGRID_EXISTS || reply->status == ZGRID_NOTFOUND)
-        s_retry (s_of (request), false);
-    else
-        s_finish (s_of (request), reply);
-}
-
-void
-optimistic_commit_record (optimistic_t *self, grid_request_t *record, options_t *options)
-{
-    record->options = options;
-    if (self->reservation) { // Only an EXEC can take over its locks
-        exec_value_record (&self->changes, record);
-        optimistic_commit (self);
-        return;
-    }
-    //  In a sandbox nothing can conflict, and the versions of the copies mean nothing to the cluster
-    options->ifversion = self->keys.keys[0].version;
-    if (!self->request->in_multi)
-        options->given |= options->ifversion ? OPT_ifversion : OPT_nx;
-    request_send (self->request, record, s_record_committed, 0);
 }
 
 //  ------------------------------------------------------------------------------------------------

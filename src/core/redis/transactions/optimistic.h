@@ -1,5 +1,5 @@
 //  optimistic: runs a command that reads keys, computes changes from them, and commits the changes if the
-//  keys still have the versions that were read. Scripts, transactions in a sandbox, hashes, RENAME and COPY
+//  keys still have the versions that were read. Scripts, transactions in a sandbox, RENAME and COPY
 //  all work this way. The caller supplies the computation, and this module owns the reads, the retries and
 //  the deadline.
 //
@@ -150,11 +150,6 @@ void
 //  Commits `changes`, provided that the keys that are marked as used or watched are unchanged.
 void
     optimistic_commit (optimistic_t *self);
-
-//  The same for a command that has read one key and changes it with one PUT or DEL, which then carries the
-//  condition itself. That takes half the work of an EXEC. `options` are the record's, and may be changed.
-void
-    optimistic_commit_record (optimistic_t *self, grid_request_t *record, options_t *options);
 
 //  Starts over without the followers, because a limit or a failure may be due to any one of them. Returns
 //  false if there are none.

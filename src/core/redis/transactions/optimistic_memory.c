@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "optimistic_memory.h"
 
-#include "protocol/feature.h"
 #include "redis/connection/gateway_access.h"
 #include "redis/connection/request_impl.h"
 
@@ -153,8 +152,7 @@ optimistic_claim_reads (optimistic_t *self, uint32_t first, uint32_t end, bool r
     for (uint32_t at = first; at < end; at++)
         reads += !set->keys[at].known && set->keys[at].reserved == reserved;
     //  A command within a script works on what the script has claimed.
-    if (reads == 0 || self->request->in_multi
-        || !gateway_is_at_level (self->request->gateway, FEATURE_READ_LIMITS))
+    if (reads == 0 || self->request->in_multi)
         return true;
     set->default_limit = s_default_limit (self, reads);
     for (uint32_t at = first; at < end; at++)

@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "publisher.h"
 
-#include "protocol/feature.h"
 #include "router/pubsub/audience.h"
 #include "redis/connection/acl.h"
 #include "redis/connection/connection_impl.h"
@@ -13,7 +12,7 @@
 bool
 publisher_is_ordered (const gateway_t *gateway)
 {
-    return gateway_config (gateway)->audience && gateway_is_at_level (gateway, FEATURE_MESSAGE_ORDER);
+    return gateway_config (gateway)->audience != NULL;
 }
 
 void

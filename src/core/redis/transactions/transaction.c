@@ -112,7 +112,7 @@ static bool
 s_add (transaction_t *self, redis_request_t *request, const grid_request_t *record, redis_reply_fn *then,
        uint64_t mark)
 {
-    if (self->count >= gateway_keys_max (request->gateway)
+    if (self->count >= EXEC_RECORDS_LARGE
         || !mem_reserve (&self->items, &self->room, self->count, sizeof (s_item_t))) {
         self->failed = true;
         return false;
@@ -179,7 +179,6 @@ transaction_limits (const gateway_t *gateway, bool spread)
 {
     return (multi_limits_t) { .bytes_max = gateway_config (gateway)->value_max,
                               .oversize_max = gateway_config (gateway)->limits.request_max,
-                              .keys_max = gateway_keys_max (gateway),
                               .spread = spread,
                               .secret = gateway_secret (gateway) };
 }
@@ -269,7 +268,6 @@ s_send (transaction_t *self)
 {
     const multi_t *multi = &self->connection->multi;
     buf_t *map = request_scratch (self->outer);
-    uint32_t keys_max = gateway_keys_max (self->outer->gateway);
     self->sent = true;
     for (const queued_t *queued = self->at; queued != self->end; queued = queued->next)
         if (queued->sandboxed) {
@@ -286,7 +284,7 @@ s_send (transaction_t *self)
     if (self->count == 0 && multi->watched_count == 0 && !self->failed)
         return true;
     if (self->failed) {
-        s_fail (self, self->count >= keys_max ? multi_too_many (keys_max) : REDIS_OOM);
+        s_fail (self, self->count >= EXEC_RECORDS_LARGE ? MULTI_TOO_MANY : REDIS_OOM);
         return false;
     }
     if (transaction_send (self->outer, &self->value, s_replied, 0)) // Otherwise `self` is gone
