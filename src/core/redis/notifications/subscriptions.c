@@ -102,8 +102,8 @@ s_remove_entry (subscriptions_t *self, subscribed_name_t *entry)
 }
 
 //  The events of a database got one more or one less subscriber.
-static void
-s_watch_events (subscriptions_t *self, uint32_t database, bool on)
+void
+subscriptions_watch (subscriptions_t *self, uint32_t database, bool on)
 {
     char map[KEY_EVENT_CHANNEL_MAX + 1], channel[KEY_EVENT_CHANNEL_MAX];
     uint8_t frame[TOPIC_SIZE_MAX];
@@ -133,7 +133,7 @@ subscriptions_update_events (subscriptions_t *self, subscribed_name_t *entry, bo
         return;
     for (uint32_t at = 0; at < self->config.databases; at++)
         if (database == KEYSPACE_EVENT_ALL || database == at)
-            s_watch_events (self, at, on);
+            subscriptions_watch (self, at, on);
     if (pattern && on)
         LIST_INSERT_HEAD (&self->event_patterns, entry, event_pattern);
     else if (on)

@@ -119,6 +119,10 @@ bool
     subscriber_every (const subscriber_t *self,
                       bool (*test) (void *owner, subscription_kind_t kind, bytes_t name));
 
+//  The events of this database arrive from now on, or no longer: once for each call with `on`.
+void
+    subscriptions_watch (subscriptions_t *self, uint32_t database, bool on);
+
 //  Number of subscriptions of a kind. Accepts NULL.
 uint32_t
     subscriber_count (const subscriber_t *self, subscription_kind_t kind);
