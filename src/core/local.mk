@@ -19,6 +19,7 @@ libzgrid_core_la_SOURCES += \
     src/core/cluster/health/alarm.c src/core/cluster/health/capacity.c src/core/cluster/health/disk_watch.c \
     src/core/cluster/health/port_check.c \
     src/core/cluster/health/health.c src/core/cluster/health/settings_report.c src/core/cluster/health/wait_window.c \
+    src/core/cluster/membership/admission.c \
     src/core/cluster/membership/about.c src/core/cluster/membership/agreed_settings.c src/core/cluster/membership/clock.c \
     src/core/cluster/membership/cluster_deltas.c src/core/cluster/membership/cluster_peers.c \
     src/core/cluster/membership/cluster_send.c src/core/cluster/membership/cluster_sizes.c \

@@ -5,7 +5,6 @@
 #include <time.h>
 
 #include "actors/beacon/load_announcer.h"
-#include "protocol/feature.h"
 #include "host/probe.h"
 #include "base/text/endpoint.h"
 #include "node_impl.h"
@@ -144,14 +143,13 @@ node_start_announcer (zgrid_node_t *self)
         return true;
     node_id_t id;
     view_t *view = journal_load_peek (node_text (self, SETTING_storage_path), &id);
-    bool announces = view && view->level >= FEATURE_HISTORY_CHECK;
-    if (announces) {
-        uint64_t detection = view->agreed.detection ? view->agreed.detection : self->timing.detection;
-        load_announcer_args_t args = { .view = view, .id = id, .interval = detection / 8 };
-        self->announcer = node_start_actor (self, "announcer", &load_announcer_spec, &args);
-    }
+    if (!view)
+        return true;
+    uint64_t detection = view->agreed.detection ? view->agreed.detection : self->timing.detection;
+    load_announcer_args_t args = { .view = view, .id = id, .interval = detection / 8 };
+    self->announcer = node_start_actor (self, "announcer", &load_announcer_spec, &args);
     view_destroy (&view);
-    return !announces || self->announcer != NULL;
+    return self->announcer != NULL;
 }
 
 bool

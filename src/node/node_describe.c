@@ -3,7 +3,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <inttypes.h>
 
-#include "protocol/feature.h"
 #include "cluster/health/health.h"
 #include "cluster/view/map_settings_text.h"
 #include "base/mem.h"
@@ -61,7 +60,7 @@ node_describe_hello (void *arg, const view_t *view, buf_t *out)
     wire_add_named_text (out, "pubsub", self->subscribe_endpoint);
     wire_add_named_text (out, "gateway_map", node_text (self, SETTING_gateway_map));
     wire_add_named_uint (out, "gateway_databases", settings_uint (settings, SETTING_gateway_databases));
-    wire_add_named_uint (out, "bye", view->level >= FEATURE_SESSION_END);
+    wire_add_named_uint (out, "bye", 1);
     wire_add_named_uint (out, "level", view->level);
     wire_add_named_text (out, "cluster_name", view->name);
     return 19;
@@ -435,7 +434,7 @@ s_settings (const zgrid_node_t *self, const beacon_question_t *question, buf_t *
     const view_t *view = question->view;
     about_t about;
     cluster_about (question->cluster, self->id, &about);
-    wire_add_named_text (out, "cluster_name", view->level > 1 ? view->name : about.name);
+    wire_add_named_text (out, "cluster_name", view->name);
     wire_add_named_text (out, "foreign", cluster_foreign (question->cluster));
     wire_add_named_uint (out, "level", view->level);
     wire_add_named_uint (out, "level_known", about.level);

@@ -46,7 +46,7 @@ node_has_gateway (const zgrid_node_t *self)
 }
 
 //  Only their port tells cluster clients from others (ADR 42). With gateway.endpoint they are sent there,
-//  as by release 0.1, whose firewalls may let nothing else through.
+//  because a firewall may let nothing else through.
 bool
 node_sends_redis_to_storage (const zgrid_node_t *self)
 {

@@ -239,6 +239,25 @@ grid_return (grid_t *self, unsigned node)
     s_open (self, at, false);
 }
 
+void
+grid_kill_and_convert (grid_t *self)
+{
+    for (unsigned node = 0; node < self->count; node++) {
+        grid_kill (self, node);
+        view_t *view = self->nodes[node].kept;
+        view->level = VIEW_LEVEL_OLDEST;
+        view->era_began = 0;
+        view->agreed = (agreed_settings_t) { 0 };
+        view->numbering = (numbering_t) { 0 };
+        memset (view->name, 0, sizeof view->name);
+        for (member_t *member = view->members; member < view->members + view->members_count; member++) {
+            memset (member->release, 0, sizeof member->release);
+            member->keys = member->syncs = member->fit = 0;
+        }
+    }
+    grid_run (self, GRID_DELAY_MAX); // Messages in flight still have the complete view
+}
+
 node_id_t
 grid_id (const grid_t *self, unsigned node)
 {
@@ -376,9 +395,7 @@ s_turn (grid_t *self, grid_node_t *node, bytes_t body)
     const view_t *view = cluster_view (node->cluster);
     if (view && view->version != version) {
         assert (view->version > version);
-        //  A removed member may get a reduced view
-        if (view_member (view, node->member.id))
-            s_check_state (self, view);
+        s_check_state (self, view);
     }
 }
 

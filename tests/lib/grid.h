@@ -71,6 +71,9 @@ void
 //  A killed node starts again with its folder.
 void
     grid_return (grid_t *self, unsigned node);
+//  Kills all nodes, and removes from their stored views everything that a converted view can lack.
+void
+    grid_kill_and_convert (grid_t *self);
 node_id_t
     grid_id (const grid_t *self, unsigned node);
 //  GRID_MAX: none has that id.

@@ -81,6 +81,7 @@ CORE_TESTS += tests/unit/cluster/health/check_port_check
 CORE_TESTS += tests/unit/cluster/health/check_wait_window
 
 CORE_TESTS += tests/unit/cluster/membership/check_about
+CORE_TESTS += tests/unit/cluster/membership/check_admission
 CORE_TESTS += tests/unit/cluster/membership/check_agreed_settings
 CORE_TESTS += tests/unit/cluster/membership/check_clock
 CORE_TESTS += tests/unit/cluster/membership/check_deltas

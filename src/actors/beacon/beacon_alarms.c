@@ -113,7 +113,7 @@ static void
 s_report_unreached (beacon_t *self, uint32_t count)
 {
     beacon_alarms_t *alarms = &self->alarms;
-    if (!self->view || self->view->level < VIEW_LEVEL_QUARANTINE || self->now < alarms->link_report_at)
+    if (!self->view || self->now < alarms->link_report_at)
         return;
     alarms->link_report_at = self->now + self->timing.detection / 4;
     for (uint32_t at = 0; at < count && at < REACH_MAX; at++)

@@ -58,6 +58,17 @@ s_member (const beacon_log_t *self, const view_t *view, cluster_event_t event, n
             member ? member->name : "", "id", id);
 }
 
+//  A member that is still starting has no view, so it can only give the ID.
+static void
+s_unsupported (const beacon_log_t *self, const view_t *view, node_id_t node, const char *why)
+{
+    char id[24];
+    snprintf (id, sizeof id, "%016" PRIx64, node);
+    const member_t *member = view ? view_member (view, node) : NULL;
+    s_line (self, LOG_FN_ERROR, "ignoring a member whose release is too old", "member",
+            member ? member->name : id, "why", why);
+}
+
 void
 beacon_log_event (beacon_log_t *self, const view_t *view, cluster_event_t event, uint32_t partition,
                   node_id_t node, const char *text)
@@ -66,6 +77,8 @@ beacon_log_event (beacon_log_t *self, const view_t *view, cluster_event_t event,
         s_line (self, LOG_FN_WARNING, "found a different cluster", "address", text ? text : "", NULL, NULL);
     else if (event == EVENT_LEVEL)
         s_line (self, LOG_FN_INFO, "format level changed", "format_level", text ? text : "", NULL, NULL);
+    else if (event == EVENT_MEMBER_UNSUPPORTED)
+        s_unsupported (self, view, node, text ? text : "");
     else if (event == EVENT_FOUNDED)
         s_line (self, LOG_FN_INFO, "bootstrapped a new, empty cluster", "cluster", text ? text : "", NULL,
                 NULL);

@@ -1,6 +1,7 @@
 //  cluster: creates and destroys the cluster state of a member, and answers queries; see cluster.h.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
+#include "cluster/membership/admission.h"
 #include "cluster/membership/agreed_settings.h"
 #include "cluster_impl.h"
 #include "cluster/membership/recovery.h"
@@ -47,6 +48,7 @@ s_resume (cluster_t *self, const cluster_vote_t *vote)
     bool resumed = recovery_load_vote (self, vote, &committed)
                    && (!committed || heartbeat_learn (self, committed));
     edition_drop (&committed);
+    admission_distrust_peers (self);
     return resumed;
 }
 
@@ -74,8 +76,7 @@ cluster_new (const cluster_config_t *config, const cluster_port_t *port, lease_t
     self->heartbeat_tag = (hash_mix (~self->random) >> 1) & ~HEARTBEAT_TIME_MASK;
     lease_init (lease);
     self->listed = !port->keep;
-    //  The view's level must not decide this, because a member that is cut off can miss the upgrade.
-    if (self->config.level >= FEATURE_READ_LEASE && !LEFT_OUT (read_lease))
+    if (!LEFT_OUT (read_lease))
         lease_enable_read_lease (lease, config->timing.lease);
     self->cluster = config->before ? config->before->cluster : 0; // It joins no other one
     self->admin_number = config->self.generation;                 // Other numbers than before
@@ -102,6 +103,7 @@ cluster_destroy (cluster_t **self_p)
     cluster_sizes_free (self);
     deltas_forget (self);
     edition_drop (&self->known);
+    edition_drop (&self->before_upgrade);
     edition_drop (&self->reg.accepted);
     peers_free (self);
     mem_free (self->gone);

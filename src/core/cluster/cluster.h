@@ -54,7 +54,7 @@ typedef struct {
     member_t self; // id, name, addresses…; status is ignored, and of generation all but member_starts
     uint32_t partitions;
     char name[VIEW_NAME_MAX + 1]; // Of the cluster; "": none
-    uint8_t level;                // The newest format level that this node knows; 0: VIEW_LEVEL
+    uint8_t level;                // VIEW_LEVEL_OLDEST to act as the previous release; 0: VIEW_LEVEL
     uint8_t copies;               // Used when this node founds the cluster
     uint8_t voters_max;
     uint8_t on_lost;
@@ -310,8 +310,8 @@ bool
 bool
     cluster_has_caught_up (const cluster_t *self);
 
-//  What a member has sent about itself. False: nothing yet (release 0.1 never does); level is 0 then, and
-//  release may be known from the view.
+//  What a member has sent about itself. False: nothing yet; level is 0 then, and release may be known
+//  from the view.
 typedef struct {
     uint8_t level;                      // The newest format level that it knows
     char release[VIEW_RELEASE_MAX + 1]; // "": not known

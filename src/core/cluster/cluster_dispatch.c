@@ -1,5 +1,6 @@
 //  cluster_dispatch: checks the messages of other members and passes each to its handler.
 //  SPDX-License-Identifier: MPL-2.0
+#include "cluster/membership/admission.h"
 #include "cluster/membership/agreed_settings.h"
 #include "cluster_impl.h"
 #include "cluster/consensus/diverged_members.h"
@@ -121,6 +122,8 @@ cluster_receive (cluster_t *self, bytes_t body, uint64_t now)
         const char *wrong = s_wrong_head (self, &head, type);
         peer_message_t message;
         self->meet_cluster = head.cluster;
+        if (!wrong && !admission_allows (self, head.from, type))
+            return;
         if (wrong || !s_handlers[type] || !peer_decode (&reader, type, count, &message)
             || !s_handlers[type](self, head.from, &message)) {
             cluster_refuse (self, head.from, wrong ? wrong : "malformed");

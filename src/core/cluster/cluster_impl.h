@@ -11,7 +11,6 @@
 #include "protocol/wire.h"
 #include "cluster/placement/byte_balance.h"
 #include "cluster.h"
-#include "protocol/released_features.h"
 #include "cluster/membership/swim.h"
 #include "cluster/health/wait_window.h"
 
@@ -160,7 +159,6 @@ typedef struct {
     uint64_t asked, surveyed; // The last survey in which it was asked, and the last that it answered
     uint64_t reported;        // The last survey in which it sent a report
     bool unleased;            // That report said that it has no lease
-    unsigned unreported;      // Consecutive requests for a report that it has not answered
 } peer_survey_t;
 
 //  A member's configuration (agreed_settings.h).
@@ -200,6 +198,8 @@ typedef struct {
     uint64_t fetched_at;            // When FETCH was last sent to it
     about_t about;                  // Its level is 0 until it has answered
     uint64_t about_at, about_pause; // When it is asked next
+    bool is_unverified;             // It is known only from the stored view, so it may run any release
+    uint64_t verify_at;             // When admission.c may next send it a question
     int64_t wall_offset;            // Its wall clock minus our `now`
     uint64_t wall_at;               // When that was measured, or 0
     uint64_t wall_cfg;              // The set of voters that it knew then
@@ -416,6 +416,7 @@ struct cluster {
     step_t steps[CLUSTER_STEPS_MAX]; // Coordinator: consecutive
     uint32_t steps_count;
     edition_t *known;       // The newest committed view, or NULL
+    edition_t *before_upgrade; // The last one before the format level rose, or NULL
     uint64_t known_at;      // When it was learned
     uint64_t generation_at; // When this generation began: older acknowledgements do not count
     uint64_t heartbeat_at;  // The next one
@@ -609,7 +610,7 @@ bool
 //  ------------------------------------------------------------------------------------------------
 //  about.c
 
-//  This node's cluster.name.
+//  The name of this node's cluster: as in the view, or else as configured.
 const char *
     about_name (const cluster_t *self);
 //  This node's identity for a message, and the checked copy of another node's. False: malformed.
@@ -617,6 +618,8 @@ identity_msg_t
     about_identity (const cluster_t *self);
 bool
     about_read (const identity_msg_t *identity, about_t *about);
+void
+    about_ask (cluster_t *self, node_id_t node);
 //  Asks members whose fields are missing, at growing intervals.
 void
     about_tick (cluster_t *self);
@@ -813,10 +816,14 @@ void
 //  As deltas the first time, if possible.
 void
     heartbeat_publish_now (cluster_t *self, peer_t *peer);
-//  Sends the whole state to a node that is not a member and supports `level`, which is 1 if unknown. If that
-//  is too low, the state is reduced to level 1, which every release reads.
+//  Sends the whole state to a node that is not a member, or not at this address.
 void
-    heartbeat_publish_at (cluster_t *self, node_id_t to, const char *endpoint, unsigned level);
+    heartbeat_publish_at (cluster_t *self, node_id_t to, const char *endpoint);
+//  Sends a view without that former member, which knows `version` and supports `level`. False, and nothing
+//  is sent, if there is none that it can read.
+bool
+    heartbeat_tell_removed (cluster_t *self, node_id_t to, const char *endpoint, uint64_t version,
+                            unsigned level);
 //  Asks for a newer state, once a heartbeat.
 void
     heartbeat_fetch (cluster_t *self, peer_t *peer);
@@ -833,6 +840,9 @@ void
     bootstrap_tick (cluster_t *self);
 uint64_t
     bootstrap_next (const cluster_t *self);
+//  Sends MEET to one address.
+void
+    bootstrap_meet (cluster_t *self, node_id_t to, const char *endpoint);
 //  A member calls addresses where restarted nodes may be that know no cluster, or found another one.
 void
     bootstrap_call (cluster_t *self);

@@ -81,6 +81,7 @@ cluster_tick (cluster_t *self, uint64_t now)
         bool only = self->leased_until == LEASE_FOREVER;
         self->heartbeat_at = self->now + (only ? self->config.timing.lease : cluster_heartbeat (self));
         recovery_save_vote (self);
+        about_tick (self); // First, because replies from unverified members do not count (admission.h)
         if (!self->listed)
             bootstrap_return (self);
         consensus_heartbeat (self);
@@ -88,7 +89,6 @@ cluster_tick (cluster_t *self, uint64_t now)
         heartbeat_tick (self);
         second_opinion_tick (self);
         bootstrap_query_members (self);
-        about_tick (self);
         cluster_sizes_tick (self);
         agreed_settings_tick (self);
         member_fit_tick (self);

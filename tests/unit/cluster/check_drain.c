@@ -137,7 +137,7 @@ TEST (a_member_that_falls_silent_while_it_is_drained_leaves_when_it_is_back)
     ck_assert_int_eq (cluster_state (s_grid.nodes[s_victim].cluster), CLUSTER_LEFT);
 }
 
-//  The condition on which `zgrid drain` returns below format level 6.
+//  The member has no replicas and no vote any more, although the view may still list it.
 static bool
 s_may_be_stopped (grid_t *grid)
 {

@@ -462,27 +462,6 @@ TEST (a_vote_that_is_not_on_disk_is_not_given)
     grid_until (&s_grid, 5000, s_has_coordinator);
 }
 
-//  A member that does not recognize two restarted voters sends them the view reduced to level 1, and dies.
-TEST (a_restarted_voter_ignores_a_reduced_view)
-{
-    grid_begin (&s_grid, 3);
-    char endpoint[CLUSTER_ENDPOINT_MAX];
-    for (unsigned node = 1; node < 3; node++)
-        grid_kill (&s_grid, node);
-    for (unsigned node = 1; node < 3; node++) {
-        grid_return (&s_grid, node);
-        member_endpoint (s_member (node), endpoint);
-        heartbeat_publish_at (s_grid.nodes[0].cluster, grid_id (&s_grid, node), endpoint, 1);
-    }
-    grid_kill (&s_grid, 0);
-    grid_run (&s_grid, 20);
-    for (unsigned node = 1; node < 3; node++)
-        ck_assert_ptr_null (cluster_view (s_grid.nodes[node].cluster));
-    grid_run (&s_grid, 5000);
-    grid_return (&s_grid, 0);
-    grid_until (&s_grid, 20000, grid_healthy);
-}
-
 //  ------------------------------------------------------------------------------------------------
 //  Members that do not sync always
 

@@ -7,7 +7,6 @@
 #include "base/text/utf8.h"
 #include "protocol/status.h"
 #include "cluster/cluster_impl.h"
-#include "protocol/feature.h"
 #include "cluster/membership/recovery.h"
 #include "forced_quorum.h"
 #include "map_admin.h"
@@ -231,9 +230,7 @@ static void
 s_set_name (draft_t *draft, order_t *request, bytes_t name)
 {
     view_t *view = draft->view;
-    if (view->level < FEATURE_CLUSTER_NAME)
-        s_refuse (request, ZGRID_MISMATCH, "setting the name needs format level 2; see `zgrid upgrade`");
-    else if (name.size > VIEW_NAME_MAX)
+    if (name.size > VIEW_NAME_MAX)
         s_refuse (request, ZGRID_MALFORMED, "the cluster name must be at most 64 bytes long");
     else {
         memset (view->name, 0, sizeof view->name);
@@ -461,10 +458,6 @@ s_learn (draft_t *draft, order_t *request, const bytes_t *words)
 static void
 s_move (draft_t *draft, order_t *request, const bytes_t *words, size_t count)
 {
-    if (draft->view->level < VIEW_LEVEL_MOVES) {
-        s_refuse (request, ZGRID_MISMATCH, "moving a partition needs format level 4; see `zgrid upgrade`");
-        return;
-    }
     part_t *part = s_part (draft, request, words[1]);
     if (part && count == 2) {
         draft->changed |= part->pinned;
@@ -553,16 +546,7 @@ s_upgrade (draft_t *draft, order_t *request)
     else if ((level = about_level (self, view, request->text)) <= view->level)
         request->status = ZGRID_MISMATCH;
     else {
-        if (view->level == 1)
-            memcpy (view->name, self->config.name, sizeof view->name);
         view->level = level;
-        for (uint32_t index = 0; index < view->members_count; index++) {
-            about_t about;
-            cluster_about (self, view->members[index].id, &about);
-            memcpy (view->members[index].release, about.release, sizeof about.release);
-            view->members[index].keys = about.keys;
-            view->members[index].syncs = about.syncs;
-        }
         draft->changed = true;
         snprintf (request->text, sizeof request->text, "the cluster now uses format level %u", level);
     }
@@ -614,9 +598,6 @@ s_restore (draft_t *draft, order_t *request, const bytes_t *words, size_t count)
                  : count != 2 || !(bytes_is (words[1], "abort") || bytes_is (words[1], "end")))
         s_refuse (request, ZGRID_MALFORMED,
                   "expected restore begin EVEN_ID, restore empty EPOCH, restore abort or restore end");
-    else if (draft->view->level < FEATURE_RESTORE)
-        s_refuse (request, ZGRID_MISMATCH,
-                  "restoring a backup needs format level 2 or later; see `zgrid upgrade`");
     else {
         bool had_protected = map_admin_has_protected (draft->view);
         uint64_t restoring = s_restoring (draft, request, words[1], number);
@@ -633,9 +614,6 @@ s_record_backup (draft_t *draft, order_t *request, bytes_t word)
     uint64_t seconds;
     if (!s_rate (word, &seconds))
         s_refuse (request, ZGRID_MALFORMED, "expected backup done UNIX_SECONDS");
-    else if (draft->view->level < FEATURE_BACKUP_TIME)
-        s_refuse (request, ZGRID_MISMATCH,
-                  "recording a backup needs format level 3 or later; see `zgrid upgrade`");
     else {
         draft->changed |= seconds != draft->view->last_backup;
         draft->view->last_backup = seconds;
@@ -653,7 +631,7 @@ s_words (draft_t *draft, order_t *request)
         s_set (draft, request, words);
     else if (map_admin_is_request (words, count))
         request->status = map_admin_apply (draft->view, words, count, &draft->changed, request->text);
-    else if (database_events_read (&events, words, count) && draft->view->level >= FEATURE_DATABASE_EVENTS)
+    else if (database_events_read (&events, words, count))
         request->status = map_admin_set_events (draft->view, &events, &draft->changed, request->text);
     else if (count == 2 && bytes_is (words[0], "drain"))
         s_drain (draft, request, words[1]);
@@ -663,7 +641,7 @@ s_words (draft_t *draft, order_t *request)
         s_abandon (draft, request, words[1]);
     else if (count == 3 && bytes_is (words[0], "handover"))
         s_hand_over (draft, request, words);
-    else if (s_moves_master (words, count) && draft->view->level >= FEATURE_MOVABLE_MASTER)
+    else if (s_moves_master (words, count))
         s_move_master (draft, request, words);
     else if (count == 3 && bytes_is (words[0], "learner"))
         s_learn (draft, request, words);
@@ -671,8 +649,7 @@ s_words (draft_t *draft, order_t *request)
         s_move (draft, request, words, count);
     else if (count == 3 && bytes_is (words[0], "recover") && bytes_is (words[2], "accept-data-loss"))
         s_recover (draft, request, words);
-    else if (count == 2 && bytes_is (words[0], "upgrade") && bytes_is (words[1], "finish")
-             && draft->cluster->config.level > 1)
+    else if (count == 2 && bytes_is (words[0], "upgrade") && bytes_is (words[1], "finish"))
         s_upgrade (draft, request);
     else if (count >= 2 && bytes_is (words[0], "restore"))
         s_restore (draft, request, words, count);
@@ -789,7 +766,8 @@ s_refound (cluster_t *self, admin_t *admin)
         s_settle (self, admin, ZGRID_NOMEM, "out of memory");
 }
 
-//  A coordinator of release 0.1 does not know this request: the obstacles are reported from here.
+//  A coordinator of the previous release would reply that the cluster already has the newest level. So the
+//  member that receives the request checks first which members are in the way.
 static bool
 s_cannot_upgrade (cluster_t *self, admin_t *admin, const bytes_t *words, size_t count)
 {
@@ -962,15 +940,10 @@ admin_on_answer (cluster_t *self, node_id_t from, const peer_message_t *message)
     char copy[CLUSTER_TEXT_MAX];
     if (answer->status > UINT16_MAX || !cluster_copy_text (answer->text, copy, sizeof copy))
         return false;
-    const peer_t *peer = peer_find (self, from);
-    if (!peer) {
+    if (!peer_find (self, from)) {
         cluster_refuse (self, from, "admin reply from a non-member");
         return true;
     }
-    //  A coordinator of release 0.1 does not know newer requests: not the client's mistake
-    if (answer->status == ZGRID_MALFORMED && peer->about.level == 0)
-        snprintf (copy + answer->text.size, sizeof copy - answer->text.size,
-                  " (the coordinator runs release 0.1; see `zgrid upgrade`)");
     s_settle_number (self, answer->number, (unsigned) answer->status, copy);
     return true;
 }

@@ -4,11 +4,10 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "cluster/membership/admission.h"
 #include "cluster/membership/agreed_settings.h"
 #include "cluster/cluster_impl.h"
 #include "cluster/membership/recovery.h"
-#include "protocol/feature.h"
-#include "protocol/refusal.h"
 #include "cluster/view/map_change.h"
 #include "cluster/placement/voters.h"
 
@@ -80,7 +79,7 @@ typedef struct {
     char endpoint[CLUSTER_ENDPOINT_MAX];
     mp_reader_t others;
     uint32_t others_count;
-    about_t about; // level 1 at least
+    about_t about; // Its level is 1 if it has sent no identity
 } meeting_t;
 
 //  A node has contacted this one directly. NULL: too many contacts.
@@ -187,7 +186,7 @@ static void
 s_send_meet (cluster_t *self, peer_type_t type, node_id_t to, const char *endpoint, uint64_t cluster)
 {
     buf_t member = BUF_INIT;
-    member_encode (&self->config.self, 1, &member);
+    member_encode_fixed (&self->config.self, &member);
     buf_reset (&self->list);
     if (type == PEER_MEET_ANSWER)
         s_add_others (self);
@@ -198,7 +197,7 @@ s_send_meet (cluster_t *self, peer_type_t type, node_id_t to, const char *endpoi
                         .known_version = self->known && self->listed ? self->known->view->version : 0,
                         .promise = self->promise,
                         .others = buf_bytes (&self->list),
-                        .has_identity = self->config.level > 1,
+                        .has_identity = true,
                         .identity = about_identity (self) };
     if (!member.failed && !self->list.failed)
         cluster_send_at (self, to, endpoint, cluster, &(peer_message_t) { type, .meet = meet });
@@ -222,8 +221,7 @@ s_cluster (const cluster_t *self)
                : 0;
 }
 
-//  MEET to one address.
-static void
+void
 bootstrap_meet (cluster_t *self, node_id_t to, const char *endpoint)
 {
     s_send_meet (self, PEER_MEET, to, endpoint, s_cluster (self));
@@ -241,14 +239,20 @@ s_meet_all (cluster_t *self)
 }
 
 static void
+s_send_refused (cluster_t *self, node_id_t to, const char *endpoint, const char *why)
+{
+    char own[CLUSTER_ENDPOINT_MAX];
+    member_endpoint (&self->config.self, own);
+    cluster_send_at (
+        self, to, endpoint, self->cluster,
+        PEER_MESSAGE (REFUSED, .why = bytes_str (why), .has_endpoint = true, .endpoint = bytes_str (own)));
+}
+
+static void
 s_refuse (cluster_t *self, node_id_t to, const char *endpoint, const char *why)
 {
     cluster_refuse (self, to, why);
-    char own[CLUSTER_ENDPOINT_MAX];
-    member_endpoint (&self->config.self, own);
-    cluster_send_at (self, to, endpoint, self->cluster,
-                     PEER_MESSAGE (REFUSED, .why = bytes_str (why), .has_endpoint = self->config.level > 1,
-                                   .endpoint = bytes_str (own)));
+    s_send_refused (self, to, endpoint, why);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -330,15 +334,13 @@ s_begin_cluster (cluster_t *self, view_t *view)
 //  would change the mode of a map, get around its protection, or exceed the limit on maps. Returns false if
 //  there is no memory.
 static bool
-s_declare_maps (const cluster_config_t *config, view_t *view, unsigned level)
+s_declare_maps (const cluster_config_t *config, view_t *view)
 {
     for (uint32_t at = 0; at < config->maps_count; at++) {
         char why[MAP_SENTENCE_MAX];
         map_settings_t map = config->maps[at];
         const map_settings_t *stored = view_map (view, bytes_str (map.name));
-        map.protected = level >= map_settings_list[MAP_SETTING_protected].level
-                        && (map.protected || stored->protected);
-        map.policy = (uint8_t) map_policy_at_level (map.policy, level);
+        map.protected |= stored->protected;
         bool allowed = *stored->name ? stored->mode == map.mode && map_change_is_allowed (stored, &map, why)
                                      : view->maps_count < VIEW_MAPS_MAX;
         if (allowed && !view_set_map (view, &map))
@@ -353,7 +355,7 @@ s_found (cluster_t *self)
 {
     const cluster_config_t *config = &self->config;
     view_t *view = config->before ? s_go_on (self) : view_new (config->partitions);
-    if (view && !s_declare_maps (config, view, config->before ? view->level : s_level (self)))
+    if (view && !s_declare_maps (config, view))
         view_destroy (&view);
     if (!view)
         return; // Later
@@ -366,17 +368,15 @@ s_found (cluster_t *self)
     memcpy (view->seed, config->random + sizeof view->cluster, sizeof view->seed);
     view->version = view->cfg = 1;
     view->level = s_level (self);
-    view->era_began = view->level >= FEATURE_SESSION_END ? clock_wall (self) : 0;
+    view->era_began = clock_wall (self);
     memcpy (view->name, config->name, sizeof view->name);
     view->voters_max = config->voters_max;
     view->copies = config->copies;
     view->on_lost = config->on_lost;
     view->move_rate = config->move_rate;
-    if (config->awaits_restore && view->level >= FEATURE_AWAITED_RESTORE)
+    if (config->awaits_restore)
         view->restoring = VIEW_AWAITS_RESTORE;
-    if (view->level >= FEATURE_WIDE_NUMBERS)
-        view->numbering = config->numbering.epoch ? config->numbering
-                                                  : (numbering_t) { 0, 1, NUMBERING_BITS };
+    view->numbering = config->numbering.epoch ? config->numbering : (numbering_t) { 0, 1, NUMBERING_BITS };
     bool whole = s_add_member (view, &config->self);
     for (uint32_t index = 0; index < self->contacts_count && view->members_count < VIEW_MEMBERS_MAX;
          index++) {
@@ -456,7 +456,7 @@ s_has_seeds (const cluster_t *self)
 static bool
 s_has_waited (const cluster_t *self)
 {
-    return self->config.level == 1 || (self->config.found_at_once && !s_has_seeds (self))
+    return (self->config.found_at_once && !s_has_seeds (self))
            || self->now - self->began_at >= CALL_PERIODS * s_period (self);
 }
 
@@ -479,7 +479,7 @@ s_gives_way (const cluster_t *self)
 static void
 s_try_alone (cluster_t *self)
 {
-    if (self->config.level > 1 && !self->promise) {
+    if (!self->promise) {
         self->promise = self->id; // Tells the others
         self->promised_at = self->now;
     }
@@ -587,8 +587,6 @@ bootstrap_call (cluster_t *self)
     if (self->now < self->meet_at)
         return;
     self->meet_at = self->now + s_period (self);
-    if (self->config.level == 1)
-        return;
     uint32_t count = self->contacts_count + self->gone_count + self->peers_count;
     for (uint32_t tried = 0, called = 0; tried < count && called < CLUSTER_CALLS_MAX; tried++) {
         const char *endpoint = s_callee (self, self->call_next++ % count);
@@ -672,7 +670,7 @@ s_read (node_id_t from, const meet_msg_t *meet, meeting_t *meeting)
         || (meet->has_identity && !about_read (&meet->identity, &meeting->about)))
         return false;
     mp_reader_t inside = mp_of (meet->member);
-    if (!member_decode (&inside, 1, &meeting->member, &why) || !mp_at_end (&inside)
+    if (!member_decode_fixed (&inside, &meeting->member, &why) || !mp_at_end (&inside)
         || meeting->member.id != from || meeting->member.host[0] == 0 || meeting->member.beacon_port == 0)
         return false;
     member_endpoint (&meeting->member, meeting->endpoint);
@@ -706,8 +704,7 @@ s_accept_others (cluster_t *self, meeting_t *meeting)
 static bool
 s_other_name (const cluster_t *self, const meeting_t *meeting)
 {
-    return self->config.level > 1 && meeting->meet->has_identity
-           && strcmp (meeting->about.name, about_name (self)) != 0;
+    return meeting->meet->has_identity && strcmp (meeting->about.name, about_name (self)) != 0;
 }
 
 //  While keys are turned on (node.keys_optional): a member that admits only keys, and one that has none, do
@@ -725,32 +722,21 @@ s_out_of_reach (const cluster_t *self, const meeting_t *meeting)
     return NULL;
 }
 
-//  Why a node cannot join, as sent to it; NULL: it can. Release 0.1 shows the text as well.
+//  Why a node cannot join, as sent to it; NULL: it can.
 static const char *
 s_reason (const cluster_t *self, const meeting_t *meeting, char *text, size_t room)
 {
-    const view_t *view = self->known->view;
-    if (meeting->meet->partitions != view->partitions)
-        return "CLUSTER_MISMATCH: cluster.partitions differs from the cluster's partition count";
     if (s_other_name (self, meeting)) {
         const char *name = about_name (self);
         snprintf (text, room, "CLUSTER_MISMATCH: %s%s, but this node's cluster.name is '%s'",
                   *name ? "the cluster is named " : "the cluster has no name", name, meeting->about.name);
         return text;
     }
-    if (meeting->about.level < view->level) {
-        snprintf (text, room,
-                  "CLUSTER_MISMATCH: the cluster uses format level %u, which this release does not support; "
-                  "start a newer one",
-                  view->level);
-        return text;
-    }
     const member_t *other = s_out_of_reach (self, meeting);
     if (other) {
         const char *missing =
-            other->keys == MEMBER_KEYS_ONLY ? "requires authentication; set node.keys"
-            : view->level == 1
-                ? "may not support authentication; see `zgrid upgrade`"
+            other->keys == MEMBER_KEYS_ONLY
+                ? "requires authentication; set node.keys"
                 : "has no credentials yet; restart it first with node.keys and node.keys_optional";
         snprintf (text, room, "CLUSTER_MISMATCH: member %s %s", other->name, missing);
         return text;
@@ -768,9 +754,8 @@ s_receive_stranger (cluster_t *self, const meeting_t *meeting)
     const char *why = s_reason (self, meeting, text, sizeof text);
     if (meeting->meet->known_version > 0 && meeting->meet->known_version <= view->version)
         //  A former member: the newer view tells it that it was removed
-        heartbeat_publish_at (self, id, meeting->endpoint, meeting->about.level);
-    else if (meeting->meet->partitions != view->partitions
-             && meeting->about.level >= FEATURE_ADOPTED_PARTITIONS)
+        heartbeat_publish_at (self, id, meeting->endpoint);
+    else if (meeting->meet->partitions != view->partitions)
         s_send_meet (self, PEER_MEET_ANSWER, id, meeting->endpoint,
                      self->cluster); // It tells the right number
     else if (why)
@@ -785,7 +770,7 @@ s_receive_stranger (cluster_t *self, const meeting_t *meeting)
             coordinator_join (self, &meeting->member, meeting->about.level);
         else if (member_starts (&meeting->member)
                  && self->meet_cluster == self->cluster) // Its voters may be gone
-            heartbeat_publish_at (self, id, meeting->endpoint, meeting->about.level);
+            heartbeat_publish_at (self, id, meeting->endpoint);
         s_send_meet (self, PEER_MEET_ANSWER, id, meeting->endpoint, self->cluster);
     }
 }
@@ -832,12 +817,63 @@ s_take_back (cluster_t *self, const meeting_t *meeting)
     uint64_t starts = member_starts (&meeting->member), listed = member ? member_starts (member) : 0;
     //  This tells an older copy of the data directory that it is outdated.
     if (peer && starts && starts < listed && self->meet_cluster == self->cluster)
-        heartbeat_publish_at (self, peer->id, meeting->endpoint, meeting->about.level);
+        heartbeat_publish_at (self, peer->id, meeting->endpoint);
     if (!peer || self->meet_cluster != self->cluster || starts <= listed || s_is_in_use (self, peer, meeting))
         return;
     memcpy (peer->endpoint, meeting->endpoint, sizeof peer->endpoint);
     if (member && consensus_coordinates (self))
         coordinator_join (self, &meeting->member, meeting->about.level);
+}
+
+//  The sender cannot read this cluster's view, although its release is one that this node works with.
+static void
+s_refuse_level (cluster_t *self, const meeting_t *meeting)
+{
+    node_id_t id = meeting->member.id;
+    uint64_t version = meeting->meet->known_version;
+    if (version && !view_member (self->known->view, id)
+        && heartbeat_tell_removed (self, id, meeting->endpoint, version, meeting->about.level))
+        return;
+    char why[CLUSTER_TEXT_MAX];
+    snprintf (why, sizeof why,
+              "CLUSTER_MISMATCH: the cluster uses format level %u, which this release does not support; "
+              "start a newer one",
+              self->known->view->level);
+    s_refuse (self, id, meeting->endpoint, why);
+}
+
+//  The sender's release is too old. Either it has to go, or this node does, if the cluster is the sender's.
+static void
+s_refuse_release (cluster_t *self, const meeting_t *meeting)
+{
+    node_id_t id = meeting->member.id;
+    //  A node without data must not bootstrap a cluster beside one that is only restarting.
+    bool has_cluster = self->meet_cluster && (meeting->meet->known_version || !self->cluster);
+    if (has_cluster && admission_leave_old_cluster (self))
+        return;
+    if (!self->cluster && s_other_name (self, meeting))
+        cluster_refuse (self, id, "the sender has a different cluster.name");
+    else if (peer_find (self, id)) // admission_note has reported it
+        s_send_refused (self, id, meeting->endpoint, ADMISSION_OLD_RELEASE);
+    else
+        s_refuse (self, id, meeting->endpoint, ADMISSION_OLD_RELEASE);
+}
+
+//  Returns false if the sender's release does not suit this node or its cluster, which ends the meeting.
+static bool
+s_admits_release (cluster_t *self, const meeting_t *meeting)
+{
+    bool is_foreign = self->meet_cluster && self->cluster && self->meet_cluster != self->cluster;
+    peer_t *peer = is_foreign ? NULL : peer_find (self, meeting->member.id);
+    if (peer)
+        admission_note (self, peer, &meeting->about);
+    if (meeting->about.level >= VIEW_LEVEL_OLDEST)
+        return true;
+    if (is_foreign)
+        s_receive_foreign (self, meeting->member.id, meeting->endpoint);
+    else
+        s_refuse_release (self, meeting);
+    return false;
 }
 
 bool
@@ -853,11 +889,17 @@ bootstrap_on_meet (cluster_t *self, node_id_t from, const peer_message_t *messag
                   "CLUSTER_MISMATCH: that address belongs to a different cluster");
         return true;
     }
+    if (!s_admits_release (self, &meeting))
+        return true;
+    if (self->state == CLUSTER_MEMBER && meeting.about.level < self->known->view->level) {
+        s_refuse_level (self, &meeting);
+        return true;
+    }
     s_met (self, from);
     s_take_back (self, &meeting);
     if (self->state == CLUSTER_MEMBER) {
         peer_t *peer = view_member (self->known->view, from) ? peer_find (self, from) : NULL;
-        if (peer && (!message->meet.has_identity || message->meet.known_version < self->known->view->version))
+        if (peer && message->meet.known_version < self->known->view->version)
             heartbeat_publish (self, peer); // It does not have the view yet
         else if (peer) // The sender has reached this member under another form of its address
             s_send_meet (self, PEER_MEET_ANSWER, from, meeting.endpoint, self->cluster);
@@ -892,6 +934,8 @@ bootstrap_on_meet_answer (cluster_t *self, node_id_t from, const peer_message_t 
     meeting_t meeting;
     if (!s_read (from, &message->meet, &meeting))
         return false;
+    if (!s_admits_release (self, &meeting))
+        return true;
     s_met (self, from);
     if (self->state > CLUSTER_JOINING) {
         //  The answer to a call: a node without a cluster asks to join this one
@@ -951,9 +995,6 @@ bootstrap_on_refused (cluster_t *self, node_id_t from, const peer_message_t *mes
     if ((self->state != CLUSTER_MEETING && self->state != CLUSTER_JOINING && !returns) || self->founding
         || (self->reg.accepted && !returns) || (self->cluster && self->meet_cluster != self->cluster))
         return true;
-    //  Release 0.1 rejects returning members; a later coordinator will readmit this one
-    if (!self->returns
-        || refusal_from_text (ZGRID_CLUSTER_MISMATCH, bytes_str (why)) != REFUSAL_FORGOTTEN_BY_0_1)
-        cluster_end (self, CLUSTER_REFUSED, why);
+    cluster_end (self, CLUSTER_REFUSED, why);
     return true;
 }

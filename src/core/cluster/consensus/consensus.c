@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "cluster/cluster_impl.h"
+#include "cluster/membership/admission.h"
 #include "cluster/membership/recovery.h"
 #include "cluster/membership/renewals.h"
 #include "base/invariant.h"
@@ -173,8 +174,7 @@ s_check_commit (cluster_t *self)
         edition_drop (&before);
         return;
     }
-    //  Before it was elected with what it had on disk, others may have told it the same state, in the format
-    //  of level 1
+    //  It may have learned the same version as a separate edition, and proposals expect a single one.
     if (self->known != reg->accepted && self->known->view->version == reg->accepted->view->version) {
         edition_drop (&self->known);
         self->known = edition_hold (reg->accepted);
@@ -803,7 +803,8 @@ consensus_on_accept (cluster_t *self, node_id_t from, const peer_message_t *mess
     s_offer_t offer = { .ballot = accept->ballot, .version = accept->version, .whole = accept->view };
     if (offer.ballot.node != from)
         return false;
-    s_on_offer (self, from, &offer);
+    if (admission_accepts_view (self, from, offer.whole))
+        s_on_offer (self, from, &offer);
     return true;
 }
 

@@ -7,7 +7,6 @@
 #include "base/timer_heap.h"
 #include "cluster/membership/agreed_settings.h"
 #include "cluster/cluster_impl.h"
-#include "protocol/feature.h"
 #include "cluster/membership/late_members.h"
 #include "member_fit.h"
 #include "planned_stop.h"
@@ -82,7 +81,7 @@ s_publish (cluster_t *self, const view_t *before)
         node_id_t id = before->members[index].id;
         const gone_t *gone = view_member (view, id) ? NULL : gone_find (self, id);
         if (gone && !s_skips (self, before, id))
-            heartbeat_publish_at (self, gone->id, gone->endpoint, 1);
+            heartbeat_publish_at (self, gone->id, gone->endpoint);
     }
 }
 
@@ -217,7 +216,7 @@ coordinator_on_request (cluster_t *self, node_id_t from, const peer_message_t *m
 static bool
 s_is_proven (const view_t *view, const coordinator_request_t *ask)
 {
-    return ask->what == PEER_DROP_REPLICA || view->level < VIEW_LEVEL_QUARANTINE || view->members_count < 3
+    return ask->what == PEER_DROP_REPLICA || view->members_count < 3
            || HOLDS (removal_proven, member_is (view, ask->node, MEMBER_SUSPECT));
 }
 
@@ -238,7 +237,7 @@ s_remove_backup (draft_t *draft, const coordinator_request_t *ask)
 static void
 s_seal (draft_t *draft, uint32_t partition)
 {
-    if (draft->view->level >= FEATURE_JOINT_JUMP && part_raise (draft, partition))
+    if (part_raise (draft, partition))
         draft->view->parts[partition].sealed = true;
 }
 
@@ -250,12 +249,10 @@ s_record_jump (draft_t *draft, const coordinator_request_t *ask)
     part_t *part = &draft->view->parts[ask->partition];
     if (!part->sealed || ask->tenure > ask->epoch || !part_raise (draft, ask->partition))
         return;
-    if (numbering_start (numbering, part->epoch) <= ask->node) // The log overran its range below level 5
+    if (numbering_start (numbering, part->epoch) <= ask->node) // The log has overrun a wide range
         part->epoch = numbering_extend (numbering, part->epoch, ask->node);
     uint64_t target = numbering_jump_target (numbering, part->epoch, cluster_random (draft->cluster));
     part->sealed = part->electable = false;
-    if (forks_are_open (part->forks)) // A primary of release 0.6 jumps without reporting the fork
-        part->forks[0].lost = false;
     if (target > ask->node)
         part->jump = (part_jump_t) { .from = ask->node, .to = target, .tenure = (uint32_t) ask->tenure };
 }
@@ -337,8 +334,7 @@ s_carry_out (draft_t *draft, const coordinator_request_t *ask)
             break;
     }
     //  The row changes anyway, so this evidence against a rolled-back disk costs no extra view.
-    if (part->epoch != ask->epoch && ask->commit > part->committed
-        && draft->view->level >= FEATURE_HISTORY_CHECK)
+    if (part->epoch != ask->epoch && ask->commit > part->committed)
         part->committed = ask->commit;
 }
 

@@ -4,7 +4,6 @@
 #include "base/mem.h"
 #include "cluster/cluster_impl.h"
 #include "cluster/placement/plan.h"
-#include "protocol/feature.h"
 
 #define S_BLOCKED_ENOUGH 8
 #define S_BYTE_MOVES 8      // Moves for balancing bytes that one draft begins, because each takes a search
@@ -298,8 +297,7 @@ static bool
 s_may_move_back (const moving_t *moving, uint32_t partition)
 {
     const view_t *view = moving->draft->view;
-    return view->level >= FEATURE_JOINT_JUMP && !view->moves_paused && !view->parts[partition].pinned
-           && s_returned (moving, partition);
+    return !view->moves_paused && !view->parts[partition].pinned && s_returned (moving, partition);
 }
 
 //  The replica that took its place has joined last.

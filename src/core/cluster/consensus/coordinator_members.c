@@ -3,7 +3,6 @@
 #include "base/mem.h"
 #include "cluster/cluster_impl.h"
 #include "diverged_members.h"
-#include "protocol/feature.h"
 #include "cluster/membership/late_members.h"
 #include "cluster/membership/recovery.h"
 #include "cluster/view/start_number.h"
@@ -37,13 +36,24 @@ coordinator_join (cluster_t *self, const member_t *member, uint8_t level)
     coordinator_wake (self);
 }
 
-//  A member of release 0.6 or earlier sends no nonce (start_number.h).
+//  Only a member that returns with a stored view sends a nonce (start_number.h).
 static uint64_t
 s_first_generation (const member_t *joiner, uint32_t otherwise)
 {
     return (uint32_t) joiner->generation >= START_NUMBER_NONCE_STEP
                ? joiner->generation
                : member_starts (joiner) << MEMBER_STARTS_SHIFT | otherwise;
+}
+
+//  A stored view without the releases of its members had no room for the cluster's name either. It takes
+//  the first cluster.name that a returning member has configured.
+static void
+s_fill_in_name (draft_t *draft, const member_t *stored, const member_t *returning)
+{
+    about_t about;
+    if (!*draft->view->name && !*stored->release && *returning->release
+        && cluster_about (draft->cluster, stored->id, &about))
+        memcpy (draft->view->name, about.name, sizeof about.name);
 }
 
 //  A member has started again with what it has on disk. The view lists that start; and wherever it has a copy
@@ -79,6 +89,7 @@ s_list (draft_t *draft, member_t *member, const member_t *now)
         peer->liveness.heard = false;
         peer->liveness.gone_at = 0;
     }
+    s_fill_in_name (draft, member, now);
     bool is_diverged = member->diverged != DIVERGED_NO;
     *member = *now;
     member->diverged = is_diverged ? DIVERGED_YES : DIVERGED_NO;
@@ -223,8 +234,8 @@ s_lingers (const draft_t *draft, const member_t *member, peer_t *peer)
     const cluster_t *self = draft->cluster;
     if (peer->coord.linger_until == 0)
         peer->coord.linger_until = self->now + self->config.timing.detection / 2;
-    return draft->view->level >= FEATURE_CONTENTS_CHECK && !member->witness
-           && self->now < peer->coord.linger_until && coordinator_is_responsive (self, member->id);
+    return !member->witness && self->now < peer->coord.linger_until
+           && coordinator_is_responsive (self, member->id);
 }
 
 //  A member without a disk has only its report to offer, which must not delay its shutdown.

@@ -2,8 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "diverged_members.h"
 
-#include "protocol/feature.h"
-
 static void
 s_extend (cluster_t *self)
 {
@@ -21,7 +19,7 @@ void
 diverged_members_tick (cluster_t *self)
 {
     const member_t *own = self->state == CLUSTER_MEMBER ? heartbeat_self (self) : NULL;
-    if (!own || self->known->view->level < FEATURE_CONTENTS_CHECK)
+    if (!own)
         return;
     //  After a start, the storage actors need some time to find their backups, so the mark must outlast that.
     if (own->diverged && self->leased_until <= self->now)
@@ -62,7 +60,7 @@ diverged_members_decide (draft_t *draft)
             continue;
         bool is_diverged = peer->coord.mark_request == MARK_SET;
         peer->coord.mark_request = MARK_UNCHANGED;
-        if (view->level >= FEATURE_CONTENTS_CHECK && is_diverged != (member->diverged != DIVERGED_NO)) {
+        if (is_diverged != (member->diverged != DIVERGED_NO)) {
             member->diverged = is_diverged ? DIVERGED_YES : DIVERGED_NO;
             draft->changed = true;
         }

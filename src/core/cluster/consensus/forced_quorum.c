@@ -5,7 +5,6 @@
 #include "base/timer_heap.h"
 #include "cluster/membership/recovery.h"
 #include "cluster/view/sound_to.h"
-#include "protocol/feature.h"
 #include "protocol/status.h"
 
 //  How long a restarted member listens for the others. Any lease of its previous run expires meanwhile.
@@ -116,7 +115,7 @@ forced_quorum_fork_partitions (cluster_t *self, view_t *view)
     for (uint32_t at = 0; !self->listed && at < view->members_count; at++)
         if (s_is_lost (self, view, view->members[at].id))
             view->members[at].status = MEMBER_SUSPECT;
-    if (view->level < FEATURE_JOINT_JUMP || LEFT_OUT (forced_fork))
+    if (LEFT_OUT (forced_fork))
         return;
     for (uint32_t partition = 0; partition < view->partitions; partition++) {
         part_t *part = &view->parts[partition];

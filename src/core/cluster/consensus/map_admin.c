@@ -4,7 +4,6 @@
 
 #include <stdio.h>
 
-#include "protocol/feature.h"
 #include "protocol/status.h"
 #include "cluster/view/map_change.h"
 
@@ -28,8 +27,6 @@ s_revert (const view_t *view, map_settings_t *map, char why[MAP_SENTENCE_MAX])
 {
     if (map->mode != MAP_AP)
         return s_refuse (why, ZGRID_MISMATCH, "only an AP map can be reverted, and this is a CP map");
-    if (view->level < FEATURE_MAP_REVERT)
-        return s_refuse (why, ZGRID_MISMATCH, "reverting a map needs format level 5; see `zgrid upgrade`");
     for (uint32_t at = 0; at < view->members_count; at++)
         if (member_is_missing (&view->members[at]))
             return s_refuse (why, ZGRID_MISMATCH,

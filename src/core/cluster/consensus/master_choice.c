@@ -3,7 +3,6 @@
 #include "master_choice.h"
 
 #include "protocol/status.h"
-#include "protocol/feature.h"
 #include "cluster/placement/master_role.h"
 
 //  True if the member has an in-sync replica of that partition, and is going to keep it.
@@ -61,8 +60,6 @@ master_role_choose (const cluster_t *cluster, const view_t *view, const member_t
 {
     const part_t *part = &view->parts[master_role_partition (view)];
     const member_t *member = wanted ? wanted : s_successor (cluster, view, part, since);
-    if (view->level < FEATURE_MOVABLE_MASTER)
-        return s_refusal (ZGRID_MISMATCH, "moving the master needs format level 6; see `zgrid upgrade`");
     if (!member)
         return s_refusal (ZGRID_UNAVAILABLE, "no other member is up and has an in-sync replica");
     if (!s_is_candidate (view, member) || !s_may_answer (cluster, member->id, since))

@@ -4,7 +4,6 @@
 
 #include "base/fault_rules.h"
 #include "cluster/health/memory_limits.h"
-#include "protocol/feature.h"
 
 //  How the other data members compare with one member.
 typedef struct {
@@ -149,7 +148,7 @@ s_verdict (const cluster_t *self, const member_t *member)
 void
 member_fit_tick (cluster_t *self)
 {
-    if (!consensus_coordinates (self) || self->known->view->level < FEATURE_CLUSTER_SETTINGS)
+    if (!consensus_coordinates (self))
         return;
     const view_t *view = self->known->view;
     for (uint32_t index = 0; index < view->members_count; index++)
@@ -163,8 +162,7 @@ void
 member_fit_decide (draft_t *draft)
 {
     const view_t *base = draft->base;
-    for (uint32_t index = 0; base->level >= FEATURE_CLUSTER_SETTINGS && index < base->members_count;
-         index++) {
+    for (uint32_t index = 0; index < base->members_count; index++) {
         const member_t *before = &base->members[index];
         member_t *member = view_member (draft->view, before->id);
         if (!member || member->generation != before->generation)

@@ -3,7 +3,6 @@
 #include "planned_stop.h"
 
 #include "base/mem.h"
-#include "protocol/feature.h"
 #include "cluster/membership/recovery.h"
 
 //  A member that gets no missing replica for this long is not going to get one, for example for lack of room.
@@ -49,7 +48,7 @@ s_note_announcement (cluster_t *self, peer_t *peer)
 void
 planned_stop_announce (cluster_t *self)
 {
-    if (!self->stopping || !heartbeat_self (self) || self->known->view->level < FEATURE_PLANNED_STOP)
+    if (!self->stopping || !heartbeat_self (self))
         return;
     s_note_announcement (self, peer_find (self, self->id));
     //  The other members need to know only of a long wait, so that their health checks can report it.
@@ -155,7 +154,7 @@ cluster_stop_work (const cluster_t *self)
         return (cluster_stop_t) { .is_done = true };
     const view_t *view = self->known->view;
     cluster_stop_t work = s_measure (self, view, self->id);
-    if (view->level < FEATURE_PLANNED_STOP || !s_quorum_stays (self))
+    if (!s_quorum_stays (self))
         return (cluster_stop_t) { .only_replicas = work.only_replicas, .is_done = work.only_replicas == 0 };
     work.is_handed_over = own->stopping && !consensus_coordinates (self) && s_is_quorum_confirmed (self, view)
                           && work.primaries + work.backups + work.only_replicas == 0;
@@ -213,8 +212,7 @@ cluster_stop_breaks_quorum (const cluster_t *self)
         || !view_is_voter (self->known->view, self->id))
         return false;
     const view_t *view = self->known->view;
-    if (view->level < FEATURE_PLANNED_STOP || !s_is_needed_after_failure (self, view)
-        || !view_quorum (view, s_votes_or_is_self, self))
+    if (!s_is_needed_after_failure (self, view) || !view_quorum (view, s_votes_or_is_self, self))
         return false;
     if (self->leased_until > self->now)
         return !s_quorum_stays (self);

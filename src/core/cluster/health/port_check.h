@@ -1,7 +1,7 @@
 //  port_check: finds ports of other members that this member cannot connect to, usually because a firewall
-//  rule is missing. It opens TCP connections and sends nothing, so it works with members of any release, and
-//  finds a blocked port before there is traffic for it. The result is only reported. Detours and quarantine
-//  depend on real traffic (link_monitor.c, quarantine.c).
+//  rule is missing. It opens TCP connections and sends nothing, so it finds a blocked port before there is
+//  traffic for it. The result is only reported. Detours and quarantine depend on real traffic
+//  (link_monitor.c, quarantine.c).
 //
 //  Each round tests the next member in the view, so that every member is tested by someone, and one of the
 //  others in turn. The cost therefore does not grow with the cluster.

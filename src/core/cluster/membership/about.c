@@ -1,18 +1,20 @@
 //  about: what nodes exchange about themselves besides the view: the newest format level they know, their
-//  release, and the name of their cluster. Members send it in a message of its own, because release 0.1
-//  refuses it; nodes that meet send it behind the fields of MEET. doc/dev/formats.md explains its use.
+//  release, and the name of their cluster. Members send it as ABOUT, and nodes that meet append it to MEET.
+//  doc/dev/formats.md explains its use.
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 
-#include "cluster/cluster_impl.h"
+#include "admission.h"
 
-//  Release 0.1 logs each message that it refuses: the pause grows up to this.
+//  A member that is down introduces itself when it returns, so the pause between requests grows up to this.
 #define ASK_PAUSE_MAX UINT64_C (600000)
 
 const char *
 about_name (const cluster_t *self)
 {
-    return self->known && self->known->view->level > 1 ? self->known->view->name : self->config.name;
+    //  A stored view may lack the name, which the coordinator then takes from a returning member.
+    const view_t *view = self->known ? self->known->view : NULL;
+    return view && (self->listed || *view->name) ? view->name : self->config.name;
 }
 
 identity_msg_t
@@ -21,7 +23,6 @@ about_identity (const cluster_t *self)
     return (identity_msg_t) { .level = self->config.level,
                               .release = bytes_str (self->config.self.release),
                               .name = bytes_str (about_name (self)),
-                              .has_keys = true,
                               .keys = self->config.self.keys,
                               .has_syncs = self->config.self.syncs,
                               .syncs = self->config.self.syncs };
@@ -30,7 +31,7 @@ about_identity (const cluster_t *self)
 bool
 about_read (const identity_msg_t *identity, about_t *about)
 {
-    about->keys = identity->has_keys ? (uint8_t) identity->keys : MEMBER_KEYS_NONE;
+    about->keys = (uint8_t) identity->keys;
     about->syncs = identity->syncs != 0;
     about->level = identity->level < UINT8_MAX ? (uint8_t) identity->level : UINT8_MAX;
     return identity->level != 0 && identity->keys <= MEMBER_KEYS_ONLY
@@ -59,9 +60,15 @@ cluster_about (const cluster_t *self, node_id_t node, about_t *about)
 }
 
 void
+about_ask (cluster_t *self, node_id_t node)
+{
+    cluster_send (self, node, PEER_MESSAGE (ABOUT, .asks = 1, .identity = about_identity (self)));
+}
+
+void
 about_tick (cluster_t *self)
 {
-    for (uint32_t index = 0; index < self->peers_count && self->config.level > 1; index++) {
+    for (uint32_t index = 0; index < self->peers_count; index++) {
         peer_t *peer = &self->peers[index];
         if (peer->id == self->id || peer->about.level || self->now < peer->about_at)
             continue;
@@ -69,7 +76,7 @@ about_tick (cluster_t *self)
         if (peer->about_pause > ASK_PAUSE_MAX)
             peer->about_pause = ASK_PAUSE_MAX;
         peer->about_at = self->now + peer->about_pause;
-        cluster_send (self, peer->id, PEER_MESSAGE (ABOUT, .asks = 1, .identity = about_identity (self)));
+        about_ask (self, peer->id);
     }
 }
 
@@ -82,7 +89,7 @@ s_request_again (cluster_t *self, uint8_t level)
         peer_t *peer = &self->peers[index];
         peer->about_at = peer->about_pause = 0;
         if (peer->id != self->id && peer->about.level && peer->about.level <= level)
-            cluster_send (self, peer->id, PEER_MESSAGE (ABOUT, .asks = 1, .identity = about_identity (self)));
+            about_ask (self, peer->id);
     }
 }
 
@@ -90,12 +97,12 @@ bool
 about_on_about (cluster_t *self, node_id_t from, const peer_message_t *message)
 {
     about_t about;
-    if (self->config.level == 1 || !about_read (&message->about.identity, &about))
+    if (!about_read (&message->about.identity, &about))
         return false;
     peer_t *peer = peer_find (self, from);
     if (!peer)
         return true; // A view with it as a member is on its way: it will ask again
-    peer->about = about;
+    admission_note (self, peer, &about);
     if (message->about.asks)
         cluster_send (self, from, PEER_MESSAGE (ABOUT, .asks = 0, .identity = about_identity (self)));
     return true;
@@ -114,7 +121,7 @@ about_level (cluster_t *self, const view_t *view, char text[CLUSTER_TEXT_MAX])
     unsigned more = 0;
     for (uint32_t index = 0; index < view->members_count; index++) {
         about_t about;
-        uint8_t level = cluster_about (self, view->members[index].id, &about) ? about.level : 1;
+        uint8_t level = cluster_about (self, view->members[index].id, &about) ? about.level : view->level;
         if (level < least)
             least = level;
         if (level > view->level)

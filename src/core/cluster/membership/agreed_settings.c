@@ -4,29 +4,14 @@
 
 #include <sys/param.h>
 
-#include "protocol/feature.h"
 #include "cluster/view/map_settings_text.h"
 #include "renewals.h"
 #include "cluster/health/settings_report.h"
 
 static bool
-s_is_enabled (const cluster_t *self)
-{
-    return self->known && self->known->view->level >= FEATURE_CLUSTER_SETTINGS;
-}
-
-static bool
 s_equal (const agreed_settings_t *one, const agreed_settings_t *other)
 {
     return memcmp (one, other, sizeof *one) == 0;
-}
-
-//  A request as it counts at the cluster's format level.
-static agreed_settings_t
-s_at_level (const cluster_t *self, agreed_settings_t request)
-{
-    request.policy = map_policy_at_level (request.policy, self->known->view->level);
-    return request;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -48,12 +33,9 @@ void
 agreed_settings_bootstrap (const cluster_t *self, view_t *view)
 {
     const agreed_settings_t *own = &self->settings.requested;
-    if (view->level < FEATURE_CLUSTER_SETTINGS)
-        return;
     view->agreed = settings_timing_is_usable (own) ? *own : (agreed_settings_t) { 0 };
     //  Chance decides which member bootstraps, so its word alone must not turn on eviction for the others.
-    view->agreed.policy = view->members_count == 1 ? map_policy_at_level (own->policy, view->level)
-                                                   : MAP_POLICY_NONE;
+    view->agreed.policy = view->members_count == 1 ? own->policy : MAP_POLICY_NONE;
     view->former_lease = view->lease_version = 0;
 }
 
@@ -97,13 +79,13 @@ static void
 s_send (cluster_t *self, node_id_t to, bytes_t report)
 {
     const agreed_settings_t *own = &self->settings.requested;
-    if (s_is_enabled (self))
+    if (self->known)
         cluster_send (self, to,
                       PEER_MESSAGE (SETTINGS, .starts = member_starts (&self->config.self),
                                     .serial = self->settings.serial, .lease = own->lease,
                                     .detection = own->detection, .return_wait = own->return_wait,
                                     .slow_wait = own->slow_wait, .ap_grace = own->ap_grace,
-                                    .policy = s_at_level (self, *own).policy, .report = report));
+                                    .policy = own->policy, .report = report));
 }
 
 void
@@ -197,9 +179,8 @@ s_widen (uint64_t *lowest, uint64_t *highest, uint64_t value)
 }
 
 static void
-s_count (s_tally_t *tally, agreed_settings_t values)
+s_count (s_tally_t *tally, const agreed_settings_t *request)
 {
-    const agreed_settings_t *request = &values;
     agreed_settings_t *lowest = &tally->lowest, *highest = &tally->highest;
     if (tally->requests++ == 0)
         *lowest = *highest = *request;
@@ -224,7 +205,7 @@ s_tally (const cluster_t *self, s_tally_t *tally)
         const member_settings_t *settings = agreed_settings_of (self, member);
         tally->members++;
         if (settings && (member->id == self->id || self->now < settings->expires_at))
-            s_count (tally, s_at_level (self, settings->requested));
+            s_count (tally, &settings->requested);
         else if ((member->status != MEMBER_SUSPECT || member->quarantined) && !LEFT_OUT (agreed_by_all))
             return false;
         else if (coordinator_awaits (self, member))
@@ -241,7 +222,7 @@ s_next_values (const cluster_t *self)
     if (!s_tally (self, &tally))
         return next;
     const agreed_settings_t *lowest = &tally.lowest, *highest = &tally.highest;
-    //  Until a value is first agreed after an upgrade, every member uses its own, so all must be heard.
+    //  Until a value is first agreed, every member uses its own, so all must be heard.
     bool is_complete = tally.requests == tally.members;
     //  Evictions cannot be undone, so a mere restart of the last member that objects must not start them.
     bool is_premature = tally.awaits_member && next.policy == MAP_POLICY_NONE;
@@ -285,8 +266,6 @@ void
 agreed_settings_decide (draft_t *draft)
 {
     view_t *view = draft->view;
-    if (!s_is_enabled (draft->cluster))
-        return;
     if (s_former_lease_has_ended (draft->cluster)) {
         view->former_lease = view->lease_version = 0;
         draft->changed = true;
@@ -304,14 +283,13 @@ agreed_settings_decide (draft_t *draft)
 void
 agreed_settings_tick (cluster_t *self)
 {
-    if (!s_is_enabled (self))
+    if (!self->known)
         return;
     const agreed_settings_t *agreed = &self->known->view->agreed;
-    agreed_settings_t own = s_at_level (self, self->settings.requested);
     if (consensus_coordinates (self)) {
         agreed_settings_t next = s_next_values (self);
         if (!s_equal (&next, agreed) || s_former_lease_has_ended (self))
             coordinator_wake (self);
-    } else if (!self->config.self.witness && !s_equal (&own, agreed))
+    } else if (!self->config.self.witness && !s_equal (&self->settings.requested, agreed))
         s_send_request (self);
 }

@@ -7,7 +7,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/timer_heap.h"
 #include "cluster/cluster_impl.h"
-#include "protocol/feature.h"
 
 #define S_FRESH_MS 5000    // How long the reading with the least delay is kept
 #define S_STALE_MS 15000   // Older readings are ignored
@@ -35,8 +34,7 @@ clock_wall (const cluster_t *self)
 }
 
 //  Decides again whether to distrust the own clock if `view` has other voters than the last one. A clock that
-//  has lost only against a single voter's is not distrusted among three, where it may well be right. Nor is
-//  any clock among three below level 6, because s_has_no_support could not end that.
+//  has lost only against a single voter's is not distrusted among three, where it may well be right.
 static void
 s_note_voters (cluster_t *self, const view_t *view)
 {
@@ -44,8 +42,7 @@ s_note_voters (cluster_t *self, const view_t *view)
     if (view->cfg == clock->cfg)
         return;
     uint64_t error = clock->has_agreed ? s_distance (clock->own, clock->agreed) : 0;
-    bool is_known = view->voters_count == 1
-                    || (clock->is_confirmed && view->level >= FEATURE_DISTRUSTED_CLOCKS);
+    bool is_known = view->voters_count == 1 || clock->is_confirmed;
     clock->cfg = view->cfg;
     clock->distrusted_error = error > S_AGREE_MS && is_known && !LEFT_OUT (clock_distrust) ? error : 0;
     clock->distrusted_at = self->now;
@@ -70,11 +67,9 @@ s_own_vote (const cluster_clock_t *clock)
 void
 clock_add_vote (cluster_t *self, hb_ack_msg_t *ack)
 {
-    const view_t *view = s_newest_view (self);
-    s_note_voters (self, view);
-    ack->has_wall_clock = true;
+    s_note_voters (self, s_newest_view (self));
     ack->wall_clock = self->clock.has_own ? self->now + (uint64_t) s_own_vote (&self->clock) : 0;
-    ack->has_distrust = self->clock.distrusted_error && view->level >= FEATURE_DISTRUSTED_CLOCKS;
+    ack->has_distrust = self->clock.distrusted_error != 0;
     ack->distrusts = ack->has_distrust;
 }
 
@@ -88,8 +83,8 @@ s_has_reading (const cluster_t *self, const peer_t *peer, uint64_t max_age)
 void
 clock_note (cluster_t *self, peer_t *peer, const hb_ack_msg_t *ack)
 {
-    //  Release 0.1 sends no clock. It counts as agreeing, or a member could not start beside such voters.
-    bool has_clock = ack->has_wall_clock && ack->wall_clock && ack->wall_clock < INT64_MAX / 2;
+    //  A voter that has no wall clock sends 0, and counts as agreeing.
+    bool has_clock = ack->wall_clock && ack->wall_clock < INT64_MAX / 2;
     int64_t offset = has_clock ? (int64_t) (ack->wall_clock - self->now) : self->clock.own;
     //  Replies that have queued up while this process was paused would all set the time back. One that renews
     //  no lease does not say which heartbeat it answers, so only a member that still needs the time uses it.
@@ -200,7 +195,7 @@ static void
 s_announce_reload (cluster_t *self)
 {
     const view_t *view = self->known->view;
-    if (view->level < FEATURE_HISTORY_CHECK || self->now < self->clock.announce_at)
+    if (self->now < self->clock.announce_at)
         return;
     self->clock.announce_at = self->now + cluster_heartbeat (self);
     for (size_t at = 0; at < view->voters_count; at++)

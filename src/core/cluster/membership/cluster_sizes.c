@@ -12,7 +12,7 @@
 static bool
 s_is_enabled (const cluster_t *self)
 {
-    return self->known && self->known->view->level >= SIZES_LEVEL && self->known->view->members_count > 1;
+    return self->known && self->known->view->members_count > 1;
 }
 
 void

@@ -4,7 +4,6 @@
 
 #include "cluster/cluster_impl.h"
 #include "cluster/view/start_number.h"
-#include "protocol/feature.h"
 
 #define PUBLISH_BYTES_A_MS 20000 // To all members together
 
@@ -179,8 +178,8 @@ static void
 s_hasten_election (cluster_t *self)
 {
     consensus_t *reg = &self->reg;
-    if (!consensus_votes (self) || reg->accepted->view->level < FEATURE_READ_LEASE
-        || reg->role != CONSENSUS_IDLE || reg->deferred || reg->promised.node != self->coordinator)
+    if (!consensus_votes (self) || reg->role != CONSENSUS_IDLE || reg->deferred
+        || reg->promised.node != self->coordinator)
         return;
     node_id_t voters[2 * VIEW_VOTERS_MAX];
     uint64_t rank = 0;
@@ -223,19 +222,13 @@ cluster_listed_starts (const cluster_t *self, const view_t *voted)
     return before > after ? before : after;
 }
 
-//  Below format level 7, a coordinator may have dropped the nonce. The ports are the next best sign.
 bool
 cluster_lists_this_start (const cluster_t *self, const view_t *view)
 {
     const member_t *own = &self->config.self, *member = view_member (view, self->id);
     if (!member || member_starts (member) != member_starts (own))
         return false;
-    if (LEFT_OUT (start_nonce))
-        return true;
-    if (view->level >= FEATURE_START_NONCE)
-        return start_number_has_nonce (member->generation, own->generation);
-    return member->actors == own->actors
-           && memcmp (member->peer_ports, own->peer_ports, own->actors * sizeof *own->peer_ports) == 0;
+    return HOLDS (start_nonce, start_number_has_nonce (member->generation, own->generation));
 }
 
 bool

@@ -5,7 +5,6 @@
 #include "cluster/cluster_impl.h"
 
 #include "base/timer_heap.h"
-#include "protocol/feature.h"
 
 #define S_CLOCK_RETRY_MS 100
 
@@ -29,7 +28,7 @@ s_resume (draft_t *draft, uint64_t wall)
     if (view->era_began && view->era_began <= wall) {
         uint64_t age = sooner (wall - view->era_began, self->config.timing.era);
         self->coord.era_at = sooner (self->coord.era_at, self->now + self->config.timing.era - age);
-    } else { // The cluster was upgraded, or its clocks were set back
+    } else { // The view does not say when the era began, or the clocks were set back
         view->era_began = wall;
         draft->changed = true;
     }
@@ -41,12 +40,11 @@ era_decide (draft_t *draft)
 {
     cluster_t *self = draft->cluster;
     coordinator_t *coord = &self->coord;
-    bool uses_clock = draft->view->level >= FEATURE_SESSION_END && self->clock.has_own;
-    uint64_t wall = uses_clock && self->clock.has_agreed ? self->now + (uint64_t) self->clock.agreed : 0;
+    uint64_t wall = self->clock.has_agreed ? self->now + (uint64_t) self->clock.agreed : 0;
     wall = sooner (wall, VIEW_LIMIT_MAX);
     if (!coord->has_resumed_era && wall)
         s_resume (draft, wall);
-    else if (!coord->has_resumed_era && uses_clock)
+    else if (!coord->has_resumed_era && self->clock.has_own)
         coord->check_at = sooner (coord->check_at, self->now + S_CLOCK_RETRY_MS);
     if (self->now < coord->era_at)
         return;

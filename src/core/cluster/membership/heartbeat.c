@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "admission.h"
 #include "agreed_settings.h"
 #include "cluster/cluster_impl.h"
 #include "late_members.h"
@@ -212,8 +213,11 @@ heartbeat_learn (cluster_t *self, edition_t *edition)
     s_follow_addresses (self, old, edition->view);
     if (!old || (!votes && s_is_worth_storing (old, edition->view)))
         reg->unkept = true; // After a restart it has to know whom to ask
-    if (old && edition->view->level > old->level)
+    if (old && edition->view->level > old->level) {
         reg->unkept = true; // The data directory must be marked for the records of the new level
+        edition_drop (&self->before_upgrade);
+        self->before_upgrade = edition_hold (before);
+    }
     s_update_swim (self, old, edition->view);
     recovery_follow_view (self);
     late_members_follow_view (self);
@@ -229,35 +233,47 @@ heartbeat_learn (cluster_t *self, edition_t *edition)
     return true;
 }
 
-//  A former member that has started again may hold a view that was reduced to level 1 for it. A member that
-//  has missed the upgrade could not tell that from a complete one.
-static bool
-s_may_be_reduced (const cluster_t *self)
+static void
+s_publish_whole (cluster_t *self, node_id_t to, const char *endpoint, const edition_t *edition)
 {
-    return self->known->view->level == 1 && !self->listed && !heartbeat_self (self);
+    cluster_send_at (
+        self, to, endpoint, self->cluster,
+        PEER_MESSAGE (PUBLISH, .version = edition->view->version, .view = buf_bytes (&edition->bytes)));
 }
 
 void
-heartbeat_publish_at (cluster_t *self, node_id_t to, const char *endpoint, unsigned level)
+heartbeat_publish_at (cluster_t *self, node_id_t to, const char *endpoint)
 {
-    if (s_may_be_reduced (self))
+    s_publish_whole (self, to, endpoint, self->known);
+}
+
+//  The level cannot rise while a member of the previous release is listed. So the last view before the
+//  upgrade usually lacks such a member, and it can still read that view.
+bool
+heartbeat_tell_removed (cluster_t *self, node_id_t to, const char *endpoint, uint64_t version, unsigned level)
+{
+    const edition_t *edition = self->before_upgrade;
+    if (!edition || edition->view->version <= version || view_member (edition->view, to))
+        edition = self->known;
+    if (edition->view->level > level)
+        return false;
+    s_publish_whole (self, to, endpoint, edition);
+    return true;
+}
+
+//  Sends at most one view per heartbeat. The former member's level is unknown, so it may get one in vain.
+static void
+s_tell_gone (cluster_t *self, gone_t *gone, uint64_t version)
+{
+    if (version >= self->known->view->version || self->now - gone->published_at < cluster_heartbeat (self))
         return;
-    view_t view = *self->known->view; // A shallow copy: nothing behind its pointers is changed
-    if (level < view.level)
-        view.level = 1;
-    buf_t bytes = BUF_INIT;
-    view_encode (&view, &bytes);
-    if (!bytes.failed)
-        cluster_send_at (self, to, endpoint, self->cluster,
-                         PEER_MESSAGE (PUBLISH, .version = view.version, .view = buf_bytes (&bytes)));
-    buf_clear (&bytes);
+    gone->published_at = self->now;
+    heartbeat_tell_removed (self, gone->id, gone->endpoint, version, VIEW_LEVEL);
 }
 
 void
 heartbeat_publish_now (cluster_t *self, peer_t *peer)
 {
-    if (s_may_be_reduced (self))
-        return;
     const edition_t *known = self->known;
     uint64_t version = known->view->version;
     //  Deltas that were lost or did not apply are not sent twice
@@ -294,17 +310,6 @@ heartbeat_relay_first_view (cluster_t *self)
     return true;
 }
 
-//  A view that was reduced to level 1 for a former member can reach a present one, for example in reply to a
-//  delayed message of its previous start. It lacks the lease length and the newer settings of maps.
-static bool
-s_is_reduced_for_another (const cluster_t *self, const view_t *view)
-{
-    const member_t *member = view_member (view, self->id);
-    const edition_t *own = self->known ? self->known : self->reg.accepted; // A voter's disk has only this
-    return view->level == 1 && own && own->view->level > 1 && member
-           && member_starts (member) <= member_starts (&self->config.self);
-}
-
 //  Handles a committed state from another node; takes the edition.
 static void
 s_accept_published (cluster_t *self, node_id_t from, uint64_t version, edition_t *edition)
@@ -316,8 +321,7 @@ s_accept_published (cluster_t *self, node_id_t from, uint64_t version, edition_t
         cluster_refuse (self, from, "a cluster state that does not follow the current one");
     //  Members send the view to every unknown node with a data directory, in case it is returning. A new node
     //  ignores the view until it is listed there.
-    else if ((self->known || self->returns || view_member (view, self->id))
-             && !s_is_reduced_for_another (self, view)) {
+    else if (self->known || self->returns || view_member (view, self->id)) {
         recovery_on_answer (self, from, NULL);
         //  Another node coordinates
         if (self->reg.role == CONSENSUS_COORDINATOR && version > self->reg.accepted->view->version)
@@ -332,7 +336,8 @@ bool
 heartbeat_on_publish (cluster_t *self, node_id_t from, const peer_message_t *message)
 {
     const publish_msg_t *publish = &message->publish;
-    if (self->known && publish->version <= self->known->view->version)
+    if ((self->known && publish->version <= self->known->view->version)
+        || !admission_accepts_view (self, from, publish->view))
         return true;
     const char *why = NULL;
     edition_t *edition = edition_of (self, publish->view, &why);
@@ -387,10 +392,9 @@ heartbeat_on_fetch (cluster_t *self, node_id_t from, const peer_message_t *messa
         heartbeat_publish_now (self, peer); // Its deltas did not apply
     else if (peer)
         heartbeat_publish (self, peer);
-    else if (gone && self->now - gone->published_at >= cluster_heartbeat (self)) {
-        gone->published_at = self->now;
-        heartbeat_publish_at (self, gone->id, gone->endpoint, 1);
-    } else if (!gone)
+    else if (gone)
+        s_tell_gone (self, gone, message->fetch.version);
+    else
         cluster_refuse (self, from, "a view request from a non-member");
     return true;
 }
@@ -441,11 +445,8 @@ s_notify_removed (cluster_t *self, node_id_t from, uint64_t version)
         return;
     if (!gone)
         cluster_refuse (self, from, "a heartbeat from a non-member");
-    else if (version < self->known->view->version
-             && self->now - gone->published_at >= cluster_heartbeat (self)) {
-        gone->published_at = self->now;
-        heartbeat_publish_at (self, gone->id, gone->endpoint, 1);
-    }
+    else
+        s_tell_gone (self, gone, version);
 }
 
 //  Voters send their heartbeats together: each wakes the others up once a period instead of once for each of

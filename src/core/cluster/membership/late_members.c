@@ -4,8 +4,6 @@
 
 #include <stdio.h>
 
-#include "protocol/feature.h"
-
 static bool
 s_has_replicas_on_disk (const member_t *member)
 {
@@ -73,7 +71,7 @@ bool
 late_members_has_restarted (const cluster_t *self)
 {
     const peer_t *own = peer_find (self, self->id);
-    return self->known->view->level >= FEATURE_RESTART_FLAG && own && own->liveness.restarted_at
+    return own && own->liveness.restarted_at
            && self->now - own->liveness.restarted_at < self->config.restart_wait;
 }
 

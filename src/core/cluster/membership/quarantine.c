@@ -61,8 +61,7 @@ quarantine_on_report (cluster_t *self, const coordinator_request_t *report)
 {
     coordinator_t *coord = &self->coord;
     const view_t *view = self->known->view;
-    if (view->level < VIEW_LEVEL_QUARANTINE || report->from == report->node
-        || (report->epoch != LINK_REPLICATION && report->epoch != LINK_REQUESTS)
+    if (report->from == report->node || (report->epoch != LINK_REPLICATION && report->epoch != LINK_REQUESTS)
         || !view_member (view, report->from) || !view_member (view, report->node)
         || s_has_not_started (self, view_member (view, report->node)))
         return;

@@ -7,7 +7,6 @@
 
 #include "base/hash.h"
 #include "base/text/text.h"
-#include "protocol/feature.h"
 #include "cluster/view/sound_to.h"
 #include "cluster/view/start_number.h"
 #include "protocol/status.h"
@@ -677,8 +676,8 @@ recovery_record_fork (draft_t *draft, const coordinator_request_t *ask)
     uint32_t partition = ask->partition;
     const part_t *part = &draft->view->parts[partition];
     //  A SUSPECT primary is about to lose its lease, and then its standby is needed.
-    if (draft->view->level < FEATURE_HISTORY_CHECK || member_is (draft->view, part->primary, MEMBER_SUSPECT)
-        || s_expects_member (draft, part) || !part_raise (draft, partition))
+    if (member_is (draft->view, part->primary, MEMBER_SUSPECT) || s_expects_member (draft, part)
+        || !part_raise (draft, partition))
         return;
     s_add_fork (draft, ask);
 }
@@ -689,8 +688,8 @@ recovery_grant_claim (draft_t *draft, const coordinator_request_t *ask)
 {
     const part_t *part = &draft->view->parts[ask->partition];
     const member_t *member = view_member (draft->view, ask->from);
-    if (draft->view->level >= FEATURE_HISTORY_CHECK && member && member->status != MEMBER_SUSPECT
-        && !s_expects_member (draft, part) && s_keep_only (draft, ask->partition, ask->from))
+    if (member && member->status != MEMBER_SUSPECT && !s_expects_member (draft, part)
+        && s_keep_only (draft, ask->partition, ask->from))
         s_add_fork (draft, ask);
 }
 
@@ -702,7 +701,7 @@ s_continue_from (draft_t *draft, uint32_t partition, node_id_t id, uint64_t last
     part_t *part = &draft->view->parts[partition];
     if (!s_keep_only (draft, partition, id))
         return false;
-    if (draft->view->level < FEATURE_HISTORY_CHECK || LEFT_OUT (recovery_fork))
+    if (LEFT_OUT (recovery_fork))
         return true;
     forks_add (part->forks, (part_fork_t) { .last = last,
                                             .epoch = (uint32_t) part->epoch,

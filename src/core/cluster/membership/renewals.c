@@ -18,7 +18,7 @@ bytes_t
 renewals_report (cluster_t *self)
 {
     const view_t *view = self->reg.accepted ? self->reg.accepted->view : NULL;
-    if (!view || view->level < FEATURE_READ_LEASE)
+    if (!view)
         return bytes_of (NULL, 0);
     buf_reset (&self->list);
     for (uint32_t index = 0; index < view->members_count; index++) {
@@ -83,7 +83,5 @@ cluster_takeover_time (const cluster_t *self, node_id_t id)
     const peer_t *peer = peer_find (self, id);
     if (!consensus_coordinates (self) || !peer || !peer->coord.suspect_at)
         return CLUSTER_NEVER;
-    if (!HOLDS (read_lease_level, self->known->view->level >= FEATURE_READ_LEASE))
-        return renewals_lease_end (self, id);
     return s_end (peer->coord.last_renewal, lease_read_length (s_longest_lease (self)));
 }

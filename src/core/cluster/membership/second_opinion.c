@@ -9,7 +9,7 @@
 static bool
 s_applies (const cluster_t *self)
 {
-    return self->known && self->known->view->level >= VIEW_LEVEL_QUARANTINE && consensus_votes (self);
+    return self->known && consensus_votes (self);
 }
 
 //  A member that has not been heard yet gets the time of two heartbeats.

@@ -95,12 +95,7 @@ s_check_agreed (const s_check_t *check, const s_agreed_t *setting)
         const char *own = s_format (setting, &settings->requested, words[1]);
         if (strcmp (own, expected) == 0)
             continue;
-        if (s_is_policy (setting)
-            && map_policy_at_level (settings->requested.policy, view->level) != settings->requested.policy)
-            s_report (check, FINDING_SETTING_IMPLAUSIBLE, member,
-                      "%s is %s, which counts as none until you run `zgrid upgrade finish`", setting->name,
-                      own);
-        else if (first)
+        if (first)
             s_report (check, FINDING_SETTING_MIXED, member, "%s is %s on member %s, but %s on member %s",
                       setting->name, own, member->name, expected, first->name);
         else

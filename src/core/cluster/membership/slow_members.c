@@ -11,7 +11,6 @@
 #include <stdio.h>
 
 #include "cluster/cluster_impl.h"
-#include "protocol/feature.h"
 #include "recovery.h"
 
 #define S_LIFETIME_MS (6 * WAIT_REPORT_MS)
@@ -25,15 +24,14 @@
 static bool
 s_applies (const cluster_t *self)
 {
-    return self->config.slow_wait && self->known && self->known->view->level >= VIEW_LEVEL_SLOW;
+    return self->config.slow_wait && self->known;
 }
 
 //  cluster.slow_wait does not apply to stalls, because nobody wants to wait forever.
 static bool
 s_accepts (const cluster_t *self, link_kind_t cause)
 {
-    return cause == LINK_STUCK ? self->known && self->known->view->level >= FEATURE_STALL_REPORTS
-                               : s_applies (self);
+    return cause == LINK_STUCK ? self->known != NULL : s_applies (self);
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -11,8 +11,7 @@ void
 standby_appoint (draft_t *draft, uint32_t partition, node_id_t id)
 {
     part_t *part = &draft->view->parts[partition];
-    bool appointed = draft->view->level >= VIEW_LEVEL_QUARANTINE && part->reps_count == 1
-                     && recovery_trust (draft, partition, id) == TRUST_VERIFIED;
+    bool appointed = part->reps_count == 1 && recovery_trust (draft, partition, id) == TRUST_VERIFIED;
     part->standby = appointed ? id : 0;
     part->electable = appointed;
 }

@@ -1,6 +1,5 @@
-//  survey: which members answer right now? Each is sent a SWIM ping, which all releases answer. Other
-//  requests are sent before it, so that their answers arrive first: for the coordinator's newer view, and for
-//  a report.
+//  survey: which members answer right now? Each is sent a SWIM ping. Other requests are sent before it, so
+//  that their answers arrive first: for the coordinator's newer view, and for a report.
 //  SPDX-License-Identifier: MPL-2.0
 #include "agreed_settings.h"
 #include "cluster/cluster_impl.h"
@@ -10,7 +9,6 @@
 #define S_PATIENCE_MIN 200
 #define S_PATIENCE_MAX 800 // Clients try another member after 2 s, and may have waited for a previous survey
 #define S_REPORT_MAX 8192  // Bytes
-#define S_UNREPORTED_MAX 2 // Requests to a member that may be of release 0.1, which logs each one
 
 //  Members that are SUSPECT by agreement are not waited for, except that only a stuck member can tell which
 //  of its threads is at fault, and only a member whose connections fail can tell which ports it cannot reach.
@@ -25,15 +23,10 @@ static void
 s_send_ping (cluster_t *self, peer_t *peer)
 {
     const node_id_t node = peer->id;
-    bool is_first = peer->survey.asked != self->survey.number;
     peer->survey.asked = self->survey.number;
     if (node == self->coordinator)
         cluster_send (self, node, PEER_MESSAGE (FETCH, .version = self->known->view->version));
-    if (peer->about.level || peer->survey.unreported < S_UNREPORTED_MAX) {
-        cluster_send (self, node, &(peer_message_t) { .type = PEER_REPORT_PLEASE });
-        peer->survey.unreported += is_first && !peer->about.level;
-    } else
-        peer->survey.unleased = false;       // No report will correct it any more
+    cluster_send (self, node, &(peer_message_t) { .type = PEER_REPORT_PLEASE });
     bytes_t no_updates = bytes_str ("\x90"); // An empty array
     cluster_send (
         self, node,
@@ -90,8 +83,7 @@ s_is_complete (const cluster_t *self)
     for (uint32_t at = 0; view && at < view->members_count; at++) {
         const peer_t *peer = peer_find (self, view->members[at].id);
         if (s_is_requested (self, &view->members[at]) && peer && !peer->liveness.gone_at
-            && (peer->survey.surveyed < self->survey.number
-                || (peer->survey.reported && peer->survey.reported < self->survey.number)))
+            && (peer->survey.surveyed < self->survey.number || peer->survey.reported < self->survey.number))
             return false;
     }
     return true;
@@ -220,7 +212,6 @@ survey_on_report (cluster_t *self, node_id_t from, const peer_message_t *message
         return true;
     if (!s_read_state (self, peer, &message->report))
         return false;
-    peer->survey.unreported = 0;
     peer->survey.reported = peer->survey.asked;
     if (!survey->open || peer->survey.asked != survey->number || report.size == 0)
         return true;

@@ -2,8 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "master_role.h"
 
-#include "protocol/feature.h"
-
 //  The first partition that has a live replica decides. Passing over one that is merely failing over would
 //  make clients switch twice.
 uint32_t
@@ -28,5 +26,5 @@ master_role_needs_pin (const view_t *view, const member_t *master)
 bool
 master_role_is_pinned (const view_t *view)
 {
-    return view->level >= FEATURE_MOVABLE_MASTER && view->parts[master_role_partition (view)].pinned;
+    return view->parts[master_role_partition (view)].pinned;
 }

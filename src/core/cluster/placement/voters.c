@@ -1,10 +1,6 @@
 //  voters: see voters.h.
 //  SPDX-License-Identifier: MPL-2.0
-#include "protocol/released_features.h"
 #include "voters.h"
-
-//  Members of earlier format levels would add the two voters again, and report an unsafe cluster meanwhile.
-#define S_LEVEL_FEWER_VOTERS FEATURE_FEWER_VOTERS
 
 bool
 members_share_zone (const member_t *first, const member_t *second)
@@ -123,9 +119,7 @@ voters_wanted (const view_t *view)
         count += view->members[index].status == MEMBER_UP;
     if (count < 3)
         return 1;
-    if (count < 5
-        || (view->level >= S_LEVEL_FEWER_VOTERS && !s_can_survive_zone (view, 5)
-            && s_can_survive_zone (view, 3)))
+    if (count < 5 || (!s_can_survive_zone (view, 5) && s_can_survive_zone (view, 3)))
         return 3;
     return 5;
 }

@@ -31,7 +31,7 @@ typedef struct {
 void
 forks_open (part_fork_t forks[FORKS_MAX], uint32_t epoch);
 
-//  An open fork is encoded as a merged one with `lost`, so release 0.6 treats it with the same caution.
+//  An open fork is encoded as a merged one with `lost`, since both call for the same caution.
 static inline bool
 forks_are_open (const part_fork_t forks[FORKS_MAX])
 {

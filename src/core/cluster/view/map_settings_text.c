@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "base/text/quantity.h"
-#include "protocol/feature.h"
 #include "protocol/status.h"
 
 #define MAP_SETTINGS_FOR_OPERATORS
@@ -52,23 +51,14 @@ map_settings_put (map_settings_t *self, unsigned number, uint64_t value)
     }
 }
 
-map_policy_t
-map_policy_at_level (uint64_t policy, unsigned level)
-{
-    return policy == MAP_POLICY_VOLATILE_LRU && level < FEATURE_VOLATILE_LRU ? MAP_POLICY_NONE
-                                                                             : (map_policy_t) policy;
-}
-
 const char *
 map_settings_later (const map_settings_t *self, unsigned level)
 {
-    if (map_policy_at_level (self->policy, level) != self->policy)
-        return "the policy volatile-lru";
     for (unsigned number = 0; number < MAP_SETTINGS; number++)
         if (map_settings_list[number].level > level
             && map_settings_get (self, number) != map_settings_list[number].usual)
             return map_settings_list[number].name;
-    return self->tracking && level < MAP_TRACKING_LEVEL ? MAP_TRACKING_NAME : NULL;
+    return NULL;
 }
 
 bool

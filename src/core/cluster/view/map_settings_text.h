@@ -27,7 +27,7 @@ enum {
 
 typedef struct {
     const char *name;
-    uint8_t level; // The cluster needs at least this level
+    uint8_t level; // The cluster needs at least this level; 0: every level has it
     map_kind_t kind;
     uint64_t least, most, usual;
     const char *purpose;
@@ -77,11 +77,6 @@ bool
 //  The same, with the units of quantity.h.
 bool
     map_setting_read_units (unsigned number, bytes_t word, uint64_t *value);
-
-//  The policy to use in a cluster at that format level. Older members do not know volatile-lru, so it becomes
-//  none, which also keeps every entry that has no TTL.
-map_policy_t
-map_policy_at_level (uint64_t policy, unsigned level);
 
 //  The wire form of a value. Returns `text`.
 #define MAP_WORD_MAX 32 // At least QUANTITY_TEXT_MAX

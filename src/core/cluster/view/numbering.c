@@ -3,7 +3,6 @@
 #include "numbering.h"
 
 #include "base/fault_rules.h"
-#include "protocol/feature.h"
 #include "view.h"
 
 static uint64_t
@@ -90,7 +89,7 @@ s_next_epoch (const view_t *view)
 bool
 numbering_upgrade (view_t *view)
 {
-    if (view->level < FEATURE_WIDE_NUMBERS || view->numbering.epoch)
+    if (view->numbering.epoch)
         return false;
     uint64_t epoch = s_min (s_next_epoch (view), VIEW_EPOCH_MAX);
     view->numbering = (numbering_t) { epoch << NUMBERING_WIDE_BITS, (uint32_t) epoch, NUMBERING_BITS };
@@ -108,8 +107,7 @@ numbering_restore (view_t *view, uint64_t backup_epoch, uint64_t random)
         uint64_t above_backup = LEFT_OUT (range_restore) ? 0 : (backup_epoch + 1) << NUMBERING_WIDE_BITS;
         self->start = s_max (numbering_start (self, next), above_backup);
         self->epoch = (uint32_t) epoch;
-        if (view->level >= FEATURE_RANDOM_RESTORE)
-            self->start = numbering_jump_target (self, epoch, random);
+        self->start = numbering_jump_target (self, epoch, random);
     }
     for (uint32_t at = 0; at < view->partitions; at++)
         view->parts[at].epoch = epoch;
@@ -117,7 +115,7 @@ numbering_restore (view_t *view, uint64_t backup_epoch, uint64_t random)
     return true;
 }
 
-//  The position can be far beyond the epoch's range if the log overran it below level 5.
+//  The position can be far beyond the epoch's range, because a log with wide ranges had no limit.
 uint64_t
 numbering_extend (const numbering_t *self, uint64_t epoch, uint64_t position)
 {

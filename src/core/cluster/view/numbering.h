@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define NUMBERING_WIDE_BITS 40 // The size of a range below format level 5, and in backups
+#define NUMBERING_WIDE_BITS 40 // The size of a wide range, which backups also use
 #define NUMBERING_BITS 30
 #define NUMBERING_EXACT_MAX (UINT64_C (1) << 53) // A double holds every integer up to here
 #define LOCK_EPOCH_MAX ((UINT64_C (1) << 23) - 1) // The last epoch that fits into a fencing token
@@ -18,7 +18,7 @@
 //  A new epoch aborts a migration, so a log that runs out of numbers gets many ranges at once.
 #define NUMBERING_EXTENSION 64
 
-//  From `epoch` on, ranges have 2^bits numbers. Earlier ones are wide. All fields are 0 below level 5.
+//  From `epoch` on, ranges have 2^bits numbers. Earlier ones are wide. If `epoch` is 0, all are wide.
 typedef struct {
     uint64_t start; // Of that epoch's range
     uint32_t epoch;
@@ -36,7 +36,7 @@ uint64_t
 numbering_epoch_of (const numbering_t *self, uint64_t position);
 
 //  The position at which a primary of that epoch asks for a higher one, and the position at which it stops
-//  accepting writes. Both are UINT64_MAX below level 5, where it cannot ask.
+//  accepting writes. Both are UINT64_MAX while all ranges are wide.
 uint64_t
 numbering_soft_limit (const numbering_t *self, uint64_t epoch);
 uint64_t
@@ -56,7 +56,7 @@ numbering_is_jump (const numbering_t *self, uint64_t position, uint64_t other);
 uint64_t
 numbering_backup_epoch (const numbering_t *self, uint64_t epoch);
 
-//  Narrows the ranges of future epochs once the view's level allows it. Returns true if the view changed.
+//  Narrows the ranges of future epochs if all are still wide. Returns true if the view changed.
 bool
 numbering_upgrade (struct view *view);
 

@@ -2,8 +2,8 @@
 //  estimates and are not part of the view. Only the decisions that they lead to are agreed on (ADR 68).
 //
 //  A report is a sequence of MessagePack integers: the member's memory limit, and then the number, `bytes`
-//  and `kept` of each partition of which it has an in-sync replica. From format level 5, the limit and
-//  `bytes` can each be an array of two numbers, where the second one counts entries.
+//  and `kept` of each partition of which it has an in-sync replica. The limit and `bytes` can each be an
+//  array of two numbers, where the second one counts entries.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef SIZES_H_INCLUDED
 #define SIZES_H_INCLUDED

@@ -21,14 +21,7 @@ typedef uint64_t node_id_t;
 #define VIEW_LEVEL 8 // The newest that this release supports
 #define VIEW_LEVEL_OLDEST (VIEW_LEVEL - 1) // That of the previous release, which is frozen
 
-//  From this level on, a replica is removed only on evidence from a second member (ADR 44).
 #define VIEW_LEVEL_QUARANTINE FEATURE_QUARANTINE
-
-//  From this level on, a row can name the replica that a move replaces, and can be pinned (ADR 68).
-#define VIEW_LEVEL_MOVES FEATURE_MOVES
-
-//  From this level on, a member that holds up the others is quarantined (ADR 44).
-#define VIEW_LEVEL_SLOW FEATURE_SLOW_QUARANTINE
 
 #define VIEW_MEMBERS_MAX 1024
 #define VIEW_VOTERS_MAX 5
@@ -95,7 +88,7 @@ typedef struct {
     uint16_t peer_ports[VIEW_ACTORS_MAX];
     //  Of view_field.def
     char release[VIEW_RELEASE_MAX + 1]; // "": not known
-    uint8_t keys;                       // member_keys_t; level 1 does not know it
+    uint8_t keys;                       // member_keys_t
     uint8_t quarantined; // link_kind_t: it is SUSPECT because these connections to it fail, or it is slow
     uint8_t fit;         // member_fit_t
     uint8_t syncs;       // It has a data directory, and storage.sync is always
@@ -187,13 +180,10 @@ typedef struct {
     bool electable;    // Nothing was committed without the standby, so it may become the primary
     uint8_t unusable;  // Only in an observed view (health.h): a bit for each of `reps` that may not serve
     bool is_delayed;   // Only in an observed view: it is waiting for a late member (late_members.h)
-    //  From level 4 on
     node_id_t replaced; // The replica that is removed once the learner is in sync; 0: placement decides
     bool pinned;        // An operator has placed its replicas, so balancing leaves them alone
-    //  From level 5 on
     uint64_t committed; // The highest commit index that a primary has reported with a request
     part_fork_t forks[FORKS_MAX]; // The newest comes first
-    //  From level 6 on
     part_jump_t jump; // The last one that its replicas have made together
     bool sealed;      // Another jump is due, and the partition does not serve until then
 } part_t;
@@ -205,7 +195,7 @@ typedef enum {
     MAP_POLICY_NONE,
     MAP_POLICY_LRU,
     MAP_POLICY_S3FIFO,
-    MAP_POLICY_VOLATILE_LRU // From level 6 on
+    MAP_POLICY_VOLATILE_LRU
 } map_policy_t;
 
 //  True if the policy may evict entries that have no TTL.
@@ -239,6 +229,9 @@ typedef struct {
 #undef MAP_SETTING
 } map_settings_t;
 
+//  The first settings of map_setting.def have fixed positions in an encoded map. The others are numbered.
+#define MAP_FIXED_SETTINGS 8
+
 typedef enum { ON_LOST_REFUSE, ON_LOST_WIPE } on_lost_t;
 
 //  The settings with the scope AGREED (agreed_settings.h).
@@ -249,7 +242,7 @@ typedef struct {
 } agreed_settings_t;
 
 typedef struct view {
-    uint8_t level;    // 1 to VIEW_LEVEL
+    uint8_t level;    // VIEW_LEVEL_OLDEST or VIEW_LEVEL
     uint64_t cluster; // Its id: random, never 0
     uint64_t version;
     uint64_t cfg;                           // +1 with each change of voters
@@ -324,6 +317,12 @@ void
     member_encode (const member_t *self, unsigned level, buf_t *out);
 bool
     member_decode (mp_reader_t *reader, unsigned level, member_t *member, const char **why);
+
+//  The same without the fields of view_field.def. MEET uses this layout, which is the same at every level.
+void
+    member_encode_fixed (const member_t *self, buf_t *out);
+bool
+    member_decode_fixed (mp_reader_t *reader, member_t *member, const char **why);
 
 //  The member of that id, or NULL.
 member_t *

@@ -1,37 +1,28 @@
 //  view_codec: a view as bytes.
 //
 //      [cluster, version, cfg, [voter…], [voter…] new, voters_max, copies, on_lost, era, seed,
-//       move_rate, moves_paused, moves_total, [member…], [part…], [map…]]
+//       move_rate, moves_paused, moves_total, level, fields, [member…], [part…], [map…]]
 //      member  [id, name, zone, host, weight, witness, status, generation, router port, beacon port,
-//               move port, pubsub port, mesh port, gateway port, [client port…],
-//               [peer port…]]
-//      part    [epoch, primary, learner + 1, rep…]   indexes in the list of members; `primary` is
-//                                                    the index in the list of reps
-//      map     [name, mode, …]   the settings in the order of map_setting.def
+//               move port, pubsub port, mesh port, gateway port, [client port…], [peer port…], fields]
+//      part    [epoch, primary, learner + 1, (standby + 1) << 1 | electable, (replaced + 1) << 1 | pinned,
+//               committed, forks, jump's tenure << 1 | sealed, jump's from, jump's to, rep…]
+//      map     [name, mode, …, fields]   the first MAP_FIXED_SETTINGS of map_setting.def, in that order
 //
-//  That is level 1, which never changes. From level 2 on, moves_total is followed by the level and a list of
-//  further fields (view_field.h), and each member and map ends with such a list.
+//  A row refers to members by their index in the list of members, except that `primary` and `replaced` are
+//  indexes in its list of reps. Each `fields` is a list of numbered fields (view_field.h).
 //
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "base/text/utf8.h"
-#include "protocol/feature.h"
 #include "map_settings_text.h"
 #include "protocol/wire.h"
 #include "view_codec.h"
 #include "view_field.h"
 
-#define VIEW_LISTS 3
-#define MEMBER_FIELDS 16
-#define PART_FIELDS 3 // Before the reps
+#define MEMBER_FIXED_FIELDS 16
+#define PART_FIELDS 10                      // Before the reps
+#define MAP_FIELDS (MAP_FIXED_SETTINGS + 2) // With the name and the numbered fields
 #define NOWHERE UINT32_MAX
-
-//  The name, and the settings of level 1.
-#define MAP_SETTING(type, name, level, kind, least, most, usual, purpose) +((level) == 1)
-static const uint32_t MAP_FIELDS = 1
-#include "map_setting.def"
-    ;
-#undef MAP_SETTING
 
 //  ------------------------------------------------------------------------------------------------
 //  Encoding
@@ -44,10 +35,9 @@ s_add_ports (buf_t *out, const uint16_t *ports, size_t count)
         wire_add_uint (out, ports[index]);
 }
 
-void
-member_encode (const member_t *self, unsigned level, buf_t *out)
+static void
+s_add_member (const member_t *self, buf_t *out)
 {
-    wire_add_array (out, MEMBER_FIELDS + (level > 1));
     wire_add_uint (out, self->id);
     wire_add_text (out, self->name);
     wire_add_text (out, self->zone);
@@ -64,8 +54,21 @@ member_encode (const member_t *self, unsigned level, buf_t *out)
     wire_add_uint (out, self->gateway_port);
     s_add_ports (out, self->client_ports, self->actors);
     s_add_ports (out, self->peer_ports, self->actors);
-    if (level > 1)
-        view_fields_encode (member_fields, self, level, out);
+}
+
+void
+member_encode_fixed (const member_t *self, buf_t *out)
+{
+    wire_add_array (out, MEMBER_FIXED_FIELDS);
+    s_add_member (self, out);
+}
+
+void
+member_encode (const member_t *self, unsigned level, buf_t *out)
+{
+    wire_add_array (out, MEMBER_FIXED_FIELDS + 1);
+    s_add_member (self, out);
+    view_fields_encode (member_fields, self, level, out);
 }
 
 static void
@@ -84,13 +87,6 @@ s_member_place (const view_t *self, node_id_t id)
     return member ? (uint32_t) (member - self->members) : NOWHERE;
 }
 
-static uint32_t
-s_part_fields (const view_t *self)
-{
-    return PART_FIELDS + (self->level >= VIEW_LEVEL_QUARANTINE) + (self->level >= VIEW_LEVEL_MOVES)
-           + 2 * (self->level >= FEATURE_HISTORY_CHECK) + 3 * (self->level >= FEATURE_JOINT_JUMP);
-}
-
 void
 part_encode (const view_t *self, const part_t *part, buf_t *out)
 {
@@ -100,44 +96,30 @@ part_encode (const view_t *self, const part_t *part, buf_t *out)
         primary = part->reps[rep] == part->primary ? rep : primary;
         replaced = part->reps[rep] == part->replaced ? rep + 1 : replaced;
     }
-    wire_add_array (out, s_part_fields (self) + part->reps_count);
+    wire_add_array (out, PART_FIELDS + part->reps_count);
     wire_add_uint (out, part->epoch);
     wire_add_uint (out, primary);
     wire_add_uint (out, part->learner ? (uint64_t) s_member_place (self, part->learner) + 1 : 0);
-    if (self->level >= VIEW_LEVEL_QUARANTINE) {
-        uint64_t standby = part->standby ? (uint64_t) s_member_place (self, part->standby) + 1 : 0;
-        wire_add_uint (out, standby << 1 | part->electable);
-    }
-    if (self->level >= VIEW_LEVEL_MOVES)
-        wire_add_uint (out, replaced << 1 | part->pinned);
-    if (self->level >= FEATURE_HISTORY_CHECK) {
-        wire_add_uint (out, part->committed);
-        forks_encode (part->forks, out);
-    }
-    if (self->level >= FEATURE_JOINT_JUMP) {
-        wire_add_uint (out, (uint64_t) part->jump.tenure << 1 | part->sealed);
-        wire_add_uint (out, part->jump.from);
-        wire_add_uint (out, part->jump.to);
-    }
+    uint64_t standby = part->standby ? (uint64_t) s_member_place (self, part->standby) + 1 : 0;
+    wire_add_uint (out, standby << 1 | part->electable);
+    wire_add_uint (out, replaced << 1 | part->pinned);
+    wire_add_uint (out, part->committed);
+    forks_encode (part->forks, out);
+    wire_add_uint (out, (uint64_t) part->jump.tenure << 1 | part->sealed);
+    wire_add_uint (out, part->jump.from);
+    wire_add_uint (out, part->jump.to);
     for (unsigned rep = 0; rep < part->reps_count; rep++)
         wire_add_uint (out, s_member_place (self, part->reps[rep]));
 }
 
 void
-map_encode (const map_settings_t *self, unsigned at_level, buf_t *out)
+map_encode (const map_settings_t *self, unsigned level, buf_t *out)
 {
-    //  A removed member is told so with a view at level 1, and it may run an older release.
-    map_settings_t readable = *self;
-    readable.policy = (uint8_t) map_policy_at_level (self->policy, at_level);
-    wire_add_array (out, MAP_FIELDS + (at_level > 1));
+    wire_add_array (out, MAP_FIELDS);
     wire_add_text (out, self->name);
-#define MAP_SETTING(type, name, level, kind, least, most, usual, purpose)                                    \
-    if ((level) == 1)                                                                                        \
-        wire_add_uint (out, readable.name);
-#include "map_setting.def"
-#undef MAP_SETTING
-    if (at_level > 1)
-        view_fields_encode (map_fields, self, at_level, out);
+    for (unsigned number = 0; number < MAP_FIXED_SETTINGS; number++)
+        wire_add_uint (out, map_settings_get (self, number));
+    view_fields_encode (map_fields, self, level, out);
 }
 
 void
@@ -156,16 +138,14 @@ view_head_encode (const view_t *self, buf_t *out)
     wire_add_uint (out, self->move_rate);
     wire_add_uint (out, self->moves_paused);
     wire_add_uint (out, self->moves_total);
-    if (self->level > 1) {
-        wire_add_uint (out, self->level);
-        view_fields_encode (view_fields, self, self->level, out);
-    }
+    wire_add_uint (out, self->level);
+    view_fields_encode (view_fields, self, self->level, out);
 }
 
 void
 view_encode (const view_t *self, buf_t *out)
 {
-    wire_add_array (out, view_head_fields (self) + VIEW_LISTS);
+    wire_add_array (out, VIEW_HEAD_FIELDS + VIEW_LISTS);
     view_head_encode (self, out);
     wire_add_array (out, self->members_count);
     for (uint32_t index = 0; index < self->members_count; index++)
@@ -232,15 +212,15 @@ s_ports (mp_reader_t *reader, uint16_t *ports, uint32_t *count)
     return true;
 }
 
-bool
-member_decode (mp_reader_t *reader, unsigned level, member_t *member, const char **why)
+static bool
+s_member (mp_reader_t *reader, uint32_t expected_fields, member_t *member, const char **why)
 {
     memset (member, 0, sizeof *member);
     uint32_t fields, clients, peers;
     uint64_t weight;
     uint8_t witness;
-    if (!mp_array (reader, &fields) || fields != MEMBER_FIELDS + (level > 1))
-        return view_invalid (why, "a member has more or less than 16 fields");
+    if (!mp_array (reader, &fields) || fields != expected_fields)
+        return view_invalid (why, "a member has the wrong number of fields");
     if (!s_number (reader, 1, UINT64_MAX, &member->id))
         return view_invalid (why, "a member's id is not a number above 0");
     if (!s_text (reader, 0, VIEW_NAME_MAX, member->name) || !s_text (reader, 0, VIEW_NAME_MAX, member->zone)
@@ -260,8 +240,21 @@ member_decode (mp_reader_t *reader, unsigned level, member_t *member, const char
     if (clients != peers || (clients == 0) != member->witness)
         return view_invalid (why, "a member's storage actors are not what its kind has");
     member->actors = (uint16_t) clients;
-    return level == 1 || view_fields_decode (member_fields, member, level, reader)
-           || view_invalid (why, "a member's further fields are out of range");
+    return true;
+}
+
+bool
+member_decode_fixed (mp_reader_t *reader, member_t *member, const char **why)
+{
+    return s_member (reader, MEMBER_FIXED_FIELDS, member, why);
+}
+
+bool
+member_decode (mp_reader_t *reader, unsigned level, member_t *member, const char **why)
+{
+    return s_member (reader, MEMBER_FIXED_FIELDS + 1, member, why)
+           && (view_fields_decode (member_fields, member, level, reader)
+               || view_invalid (why, "a member's further fields are out of range"));
 }
 
 static bool
@@ -306,10 +299,8 @@ view_head_decode (view_t *self, mp_reader_t *reader, const char **why)
         || !s_number (reader, 0, UINT32_MAX, &total))
         return view_invalid (why, "what is said of moves is out of range");
     self->moves_total = (uint32_t) total;
-    if (self->level == 1)
-        return true;
-    if (!s_byte (reader, 2, VIEW_LEVEL, &self->level))
-        return view_invalid (why, "it has a format level that this release does not know");
+    if (!s_byte (reader, VIEW_LEVEL_OLDEST, VIEW_LEVEL, &self->level))
+        return view_invalid (why, "it has a format level that this release does not support");
     memset (self->name, 0, sizeof self->name);
     return view_fields_decode (view_fields, self, self->level, reader)
            || view_invalid (why, "its further fields are out of range");
@@ -374,19 +365,15 @@ bool
 part_decode (const view_t *self, part_t *part, mp_reader_t *reader)
 {
     memset (part, 0, sizeof *part);
-    uint32_t fields, head = s_part_fields (self);
-    uint64_t primary, learner, rep, standby = 0, move = 0;
-    if (!mp_array (reader, &fields) || fields < head || fields > head + VIEW_REPS_MAX
+    uint32_t fields;
+    uint64_t primary, learner, rep, standby, move;
+    if (!mp_array (reader, &fields) || fields < PART_FIELDS || fields > PART_FIELDS + VIEW_REPS_MAX
         || !s_number (reader, 0, VIEW_EPOCH_MAX, &part->epoch) || !mp_uint (reader, &primary)
-        || !mp_uint (reader, &learner) || (head > PART_FIELDS && !mp_uint (reader, &standby))
-        || (self->level >= VIEW_LEVEL_MOVES && !mp_uint (reader, &move)))
+        || !mp_uint (reader, &learner) || !mp_uint (reader, &standby) || !mp_uint (reader, &move)
+        || !mp_uint (reader, &part->committed) || !forks_decode (part->forks, part->epoch, reader)
+        || !s_jump (reader, part))
         return false;
-    if (self->level >= FEATURE_HISTORY_CHECK
-        && (!mp_uint (reader, &part->committed) || !forks_decode (part->forks, part->epoch, reader)))
-        return false;
-    if (self->level >= FEATURE_JOINT_JUMP && !s_jump (reader, part))
-        return false;
-    part->reps_count = (uint8_t) (fields - head);
+    part->reps_count = (uint8_t) (fields - PART_FIELDS);
     for (unsigned index = 0; index < part->reps_count; index++) {
         if (!mp_uint (reader, &rep) || (part->reps[index] = s_holder (self, rep)) == 0)
             return false;
@@ -431,21 +418,21 @@ s_parts (view_t *self, mp_reader_t *reader, const char **why)
 }
 
 bool
-map_decode (mp_reader_t *reader, unsigned at_level, map_settings_t *map)
+map_decode (mp_reader_t *reader, unsigned level, map_settings_t *map)
 {
     uint32_t fields;
-    uint64_t number;
-    if (!mp_array (reader, &fields) || fields != MAP_FIELDS + (at_level > 1)
-        || !s_text (reader, 1, VIEW_MAP_MAX, map->name))
+    if (!mp_array (reader, &fields) || fields != MAP_FIELDS || !s_text (reader, 1, VIEW_MAP_MAX, map->name))
         return false;
-#define MAP_SETTING(type, name, level, kind, least, most, usual, purpose)                                    \
-    number = usual;                                                                                          \
-    if ((level) == 1 && !s_number (reader, least, most, &number))                                            \
-        return false;                                                                                        \
-    map->name = (type) number;
+#define MAP_SETTING(type, name, needs, kind, least, most, usual, purpose) map->name = usual;
 #include "map_setting.def"
 #undef MAP_SETTING
-    return at_level == 1 || view_fields_decode (map_fields, map, at_level, reader);
+    for (unsigned number = 0; number < MAP_FIXED_SETTINGS; number++) {
+        uint64_t value;
+        if (!s_number (reader, map_settings_list[number].least, map_settings_list[number].most, &value))
+            return false;
+        map_settings_put (map, number, value);
+    }
+    return view_fields_decode (map_fields, map, level, reader);
 }
 
 static bool
@@ -476,11 +463,9 @@ view_decode (bytes_t encoded, const char **why)
     }
     mp_reader_t reader = mp_of (encoded);
     uint32_t fields;
-    bool good = mp_array (&reader, &fields);
-    self->level = good && fields == VIEW_HEAD_FIELDS + VIEW_LISTS ? 1 : 2;
-    good = good && fields == view_head_fields (self) + VIEW_LISTS;
+    bool good = mp_array (&reader, &fields) && fields == VIEW_HEAD_FIELDS + VIEW_LISTS;
     if (!good)
-        view_invalid (why, "it is not an array of 16, nor of 18");
+        view_invalid (why, "it is not an array of 18 fields");
     good = good && view_head_decode (self, &reader, why) && s_members (self, &reader, why)
            && s_parts (self, &reader, why) && s_maps (self, &reader, why);
     if (good && !mp_at_end (&reader))

@@ -5,15 +5,9 @@
 
 #include "view.h"
 
-#define VIEW_HEAD_FIELDS 13 // Before the lists of members, partitions and maps; cluster and version first
-#define VIEW_HEAD_MORE 2    // Behind them from level 2 on
+#define VIEW_HEAD_FIELDS 15 // Before the lists of members, partitions and maps; cluster and version first
+#define VIEW_LISTS 3
 #define VIEW_HEAD_LEVEL 13  // The place of the level
-
-static inline uint32_t
-view_head_fields (const view_t *self)
-{
-    return self->level > 1 ? VIEW_HEAD_FIELDS + VIEW_HEAD_MORE : VIEW_HEAD_FIELDS;
-}
 
 //  Records why decoding has failed, and returns false.
 static inline bool
@@ -23,8 +17,7 @@ view_invalid (const char **why, const char *text)
     return false;
 }
 
-//  The fields of the head, one after the other, without an array around them. Decoding needs the level: 1, or
-//  any other.
+//  The fields of the head, one after the other, without an array around them.
 void
     view_head_encode (const view_t *self, buf_t *out);
 bool

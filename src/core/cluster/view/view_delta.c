@@ -50,8 +50,7 @@ s_add_head (s_maker_t *maker)
     view_head_encode (maker->after, &maker->other);
     mp_reader_t one = mp_of (buf_bytes (&maker->one)), other = mp_of (buf_bytes (&maker->other));
     bytes_t was, is;
-    for (uint32_t field = 0;
-         field < view_head_fields (maker->after) && mp_raw (&one, &was) && mp_raw (&other, &is); field++)
+    for (uint32_t field = 0; field < VIEW_HEAD_FIELDS && mp_raw (&one, &was) && mp_raw (&other, &is); field++)
         if (field >= HEAD_FIRST && !bytes_equal (was, is)) {
             wire_add_uint (&maker->list, field);
             buf_add (&maker->list, is.data, is.size);
@@ -210,7 +209,7 @@ static bool
 s_apply_head (view_t *view, mp_reader_t *reader, const char **why)
 {
     uint32_t count, field = 0;
-    if (!mp_array (reader, &count) || count % 2 || count / 2 > view_head_fields (view))
+    if (!mp_array (reader, &count) || count % 2 || count / 2 > VIEW_HEAD_FIELDS)
         return view_invalid (why, "a delta's list of fields is none");
     buf_t was = BUF_INIT, is = BUF_INIT;
     view_head_encode (view, &was);
@@ -220,7 +219,7 @@ s_apply_head (view_t *view, mp_reader_t *reader, const char **why)
     for (; good && count; count -= 2) {
         uint64_t changed;
         good = mp_uint (reader, &changed) && changed >= HEAD_FIRST && changed >= field
-               && changed < view_head_fields (view) && changed != VIEW_HEAD_LEVEL;
+               && changed < VIEW_HEAD_FIELDS && changed != VIEW_HEAD_LEVEL;
         for (; good && field < changed && mp_raw (&old, &raw); field++)
             buf_add (&is, raw.data, raw.size);
         good = good && mp_raw (&old, &raw) && mp_raw (reader, &raw);

@@ -36,8 +36,7 @@ enum {
 #undef MAP_SETTING
 };
 
-//  Fields of level 1 are here as well, but never in a list.
-const view_field_t map_fields[] = {
+static const view_field_t s_map_settings[] = {
 #define MAP_SETTING(type, name, level, kind, least, most, usual, purpose)                                    \
     { PLACE_##name + 1, level, FIELD_NUMBER, offsetof (map_settings_t, name),                                \
       sizeof (type),    least, most,         usual },
@@ -45,6 +44,8 @@ const view_field_t map_fields[] = {
 #undef MAP_SETTING
     { 0 }
 };
+
+const view_field_t *const map_fields = s_map_settings + MAP_FIXED_SETTINGS;
 
 static uint64_t
 s_number (const view_field_t *field, const void *of)
@@ -93,7 +94,7 @@ s_text (const view_field_t *field, const void *of)
 static bool
 s_is_there (const view_field_t *field, const void *of, unsigned level)
 {
-    if (field->level < 2 || field->level > level)
+    if (field->level > level)
         return false;
     return field->kind == FIELD_TEXT ? *s_text (field, of) != 0 : s_number (field, of) != field->usual;
 }

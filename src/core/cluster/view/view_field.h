@@ -1,5 +1,5 @@
-//  view_field: fields of views, members and maps added after format level 1, as an extensible list: [number,
-//  value, number, value…], ordered by number. Defaults are left out.
+//  view_field: the numbered fields of views, members and maps, as an extensible list: [number, value,
+//  number, value…], ordered by number. Defaults are left out.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef VIEW_FIELD_H_INCLUDED
 #define VIEW_FIELD_H_INCLUDED
@@ -17,7 +17,8 @@ typedef struct {
     uint64_t least, most, usual; // TEXT: most is in bytes, and "" is usual
 } view_field_t;
 
-extern const view_field_t view_fields[], member_fields[], map_fields[];
+extern const view_field_t view_fields[], member_fields[];
+extern const view_field_t *const map_fields;
 
 //  Adds the list of the fields that a cluster of that level has.
 void

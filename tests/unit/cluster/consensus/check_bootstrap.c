@@ -485,10 +485,8 @@ TEST (twenty_join_at_once)
     ck_assert_uint_eq (grid_view (&s_grid)->members_count, 20);
 }
 
-//  Members of the earlier release are called by nobody, and that costs nothing.
-TEST (members_at_level_1_rest)
+TEST (idle_members_rarely_wake_up)
 {
-    s_grid.config.level = 1;
     grid_begin (&s_grid, 3);
     unsigned turns = 0;
 

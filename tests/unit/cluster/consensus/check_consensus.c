@@ -212,19 +212,6 @@ TEST (states_that_cannot_be_the_next_one_are_refused)
     view_destroy (&other);
 }
 
-//  That form is meant for former members, and lacks the lease length and the newer settings of maps.
-TEST (a_member_ignores_a_view_that_was_reduced_to_level_one)
-{
-    const view_t *known = cluster_view (s_grid.nodes[s_voter].cluster);
-    uint64_t version = known->version;
-    ck_assert_uint_gt (known->level, 1);
-    view_t *view = s_next_view ();
-    view->level = 1;
-    (void) s_publish (s_coordinator, view, version + 1);
-    ck_assert_uint_eq (cluster_view (s_grid.nodes[s_voter].cluster)->version, version);
-    view_destroy (&view);
-}
-
 TEST (a_stranger_cannot_publish_vote_or_ask)
 {
     uint64_t version = grid_view (&s_grid)->version;

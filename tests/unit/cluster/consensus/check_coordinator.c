@@ -56,21 +56,20 @@ s_holds_nothing (grid_t *grid)
 
 TEST_CASE ("coordinator", .setup = s_setup, .teardown = s_teardown, .timeout = TEST_TIMEOUT);
 
-TEST (a_dead_primary_is_replaced_after_its_lease_and_not_before)
+TEST (a_dead_primary_is_replaced_after_its_read_lease_and_not_before)
 {
-    s_grid.config.level = 3; // check_renewals covers the shorter wait of level 4
     unsigned coordinator = grid_begin (&s_grid, 5);
     s_victim = s_primary (coordinator);
 
     grid_kill (&s_grid, s_victim);
+    uint64_t killed_at = s_grid.now;
     uint64_t suspected = grid_until (&s_grid, 3000, s_suspected);
-    uint64_t since = s_grid.now;
     uint64_t healed = grid_until (&s_grid, 6000, grid_healthy);
 
     const grid_node_t *node = &s_grid.nodes[coordinator];
     ck_assert_uint_gt (node->events[EVENT_FAILOVER], 0);
     ck_assert_uint_ge (suspected, 450 - 100);
-    ck_assert_uint_ge (node->event_at[EVENT_FAILOVER], since + 816);
+    ck_assert_uint_ge (node->event_at[EVENT_FAILOVER], killed_at + lease_read_length (800));
     ck_assert (s_holds_nothing (&s_grid));
     printf ("dead primary: SUSPECT after %llu ms, healed %llu ms later\n", (unsigned long long) suspected,
             (unsigned long long) healed);

@@ -1,8 +1,8 @@
-//  check_about: clusters of members of several releases, and the format level. A node that is told to know
-//  level 1 only behaves as one of release 0.1.
+//  check_about: clusters with members of this release and of the previous one, the format level, and names.
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 
+#include "cluster/cluster_impl.h"
 #include "lib/grid.h"
 #include "lib/test.h"
 #include "protocol/status.h"
@@ -74,23 +74,22 @@ TEST_CASE ("about", .setup = s_setup, .teardown = s_teardown, .timeout = TEST_TI
 TEST (members_are_replaced_one_by_one_and_back_until_an_operator_ends_it)
 {
     const char *text;
-    s_grid.config.level = 1;
+    char wanted[80];
+    s_grid.config.level = VIEW_LEVEL_OLDEST;
     grid_begin (&s_grid, 3);
     unsigned first = s_replace (1, 0), second = s_replace (2, 0);
-    ck_assert_uint_eq (grid_view (&s_grid)->level, 1);
+    ck_assert_uint_eq (grid_view (&s_grid)->level, VIEW_LEVEL_OLDEST);
     grid_run (&s_grid, 1000);
-    ck_assert_uint_eq (grid_admin (&s_grid, second, "set name orders", &text), ZGRID_MISMATCH);
-    ck_assert_ptr_nonnull (strstr (text, "needs format level 2"));
     ck_assert_uint_eq (s_finish (&text), ZGRID_MISMATCH);
-    ck_assert_str_eq (text, "no known support for format level 2: n0");
-    second = s_replace (second, 1);
+    snprintf (wanted, sizeof wanted, "no known support for format level %d: n0", VIEW_LEVEL);
+    ck_assert_str_eq (text, wanted);
+    second = s_replace (second, VIEW_LEVEL_OLDEST);
     second = s_replace (second, 0);
     s_replace (0, 0);
     grid_run (&s_grid, 3000);
-    ck_assert_uint_eq (grid_view (&s_grid)->level, 1);
+    ck_assert_uint_eq (grid_view (&s_grid)->level, VIEW_LEVEL_OLDEST);
 
     ck_assert_msg (s_finish (&text) == ZGRID_OK, "%s", text);
-    char wanted[80];
     snprintf (wanted, sizeof wanted, "the cluster now uses format level %d", VIEW_LEVEL);
     ck_assert_str_eq (text, wanted);
     grid_until (&s_grid, 5000, grid_healthy);
@@ -98,7 +97,7 @@ TEST (members_are_replaced_one_by_one_and_back_until_an_operator_ends_it)
     ck_assert_uint_eq (view->level, VIEW_LEVEL);
     ck_assert_uint_eq (s_finish (&text), ZGRID_OK);
 
-    s_grid.config.level = 1;
+    s_grid.config.level = VIEW_LEVEL_OLDEST;
     snprintf (wanted, sizeof wanted, "format level %d, which this release does not support", VIEW_LEVEL);
     ck_assert_ptr_nonnull (strstr (s_refusal (), wanted));
     //  And what changes from then on reaches everybody as before
@@ -106,10 +105,10 @@ TEST (members_are_replaced_one_by_one_and_back_until_an_operator_ends_it)
     grid_until (&s_grid, 10000, grid_healthy);
 }
 
-TEST (what_members_say_of_themselves_is_known_everywhere_and_old_ones_are_left_in_peace)
+TEST (what_members_say_of_themselves_is_known_everywhere)
 {
     about_t about;
-    s_grid.config.level = 1;
+    s_grid.config.level = VIEW_LEVEL_OLDEST;
     grid_begin (&s_grid, 3);
     unsigned first = s_replace (1, 0), second = s_replace (2, 0);
     grid_run (&s_grid, 3000);
@@ -117,52 +116,28 @@ TEST (what_members_say_of_themselves_is_known_everywhere_and_old_ones_are_left_i
     ck_assert_str_eq (about.release, "9.9");
     ck_assert_uint_eq (about.level, VIEW_LEVEL);
     ck_assert (cluster_about (s_grid.nodes[first].cluster, grid_id (&s_grid, first), &about));
-    ck_assert (!cluster_about (s_grid.nodes[first].cluster, grid_id (&s_grid, 0), &about));
-    //  In an hour it refuses a few, not one for each heartbeat
-    uint64_t refused = cluster_stats (s_grid.nodes[0].cluster)->refused;
-    grid_run (&s_grid, 600000);
-    ck_assert_uint_lt (cluster_stats (s_grid.nodes[0].cluster)->refused - refused, 15);
-}
-
-static bool
-s_is_between_0_and_2 (const grid_t *grid, unsigned from, unsigned to)
-{
-    (void) grid;
-    return from + to == 2 && from != to;
+    ck_assert (cluster_about (s_grid.nodes[first].cluster, grid_id (&s_grid, 0), &about));
+    ck_assert_uint_eq (about.level, VIEW_LEVEL_OLDEST);
 }
 
 TEST (a_refused_upgrade_asks_again_for_a_report_that_was_lost)
 {
     const char *text;
     s_grid.disks = true;
-    s_grid.config.level = VIEW_LEVEL - 1;
+    s_grid.config.level = VIEW_LEVEL_OLDEST;
     grid_begin (&s_grid, 3);
     s_grid.config.level = VIEW_LEVEL;
     for (unsigned node = 0; node < 3; node++) {
         grid_kill (&s_grid, node);
-        s_grid.cut = node == 2 ? s_is_between_0_and_2 : NULL;
         grid_return (&s_grid, node);
         grid_run (&s_grid, 20000);
     }
-    s_grid.cut = NULL;
     grid_until (&s_grid, 5000, grid_healthy);
+    peer_find (s_grid.nodes[0].cluster, grid_id (&s_grid, 2))->about.level = VIEW_LEVEL_OLDEST;
     ck_assert_uint_eq (grid_admin (&s_grid, 0, "upgrade finish", &text), ZGRID_MISMATCH);
     grid_run (&s_grid, 100);
     ck_assert_msg (grid_admin (&s_grid, 0, "upgrade finish", &text) == ZGRID_OK, "%s", text);
     ck_assert_uint_eq (grid_view (&s_grid)->level, VIEW_LEVEL);
-}
-
-TEST (what_an_old_coordinator_does_not_know_is_told_as_that)
-{
-    const char *text;
-    s_grid.config.level = 1;
-    grid_begin (&s_grid, 3);
-    unsigned victim = grid_coordinator (&s_grid) == 1 ? 2 : 1;
-    unsigned first = s_replace (victim, 0);
-    grid_run (&s_grid, 1000);
-    ck_assert_uint_ne (grid_coordinator (&s_grid), first);
-    ck_assert_uint_eq (grid_admin (&s_grid, first, "something new", &text), ZGRID_MALFORMED);
-    ck_assert_ptr_nonnull (strstr (text, "the coordinator runs release 0.1"));
 }
 
 TEST (a_cluster_begins_at_the_newest_level_that_all_know)
@@ -174,16 +149,16 @@ TEST (a_cluster_begins_at_the_newest_level_that_all_know)
     s_setup ();
     s_grid.config.expect = 3;
     for (unsigned node = 0; node < 3; node++) {
-        s_grid.config.level = node == 1;
+        s_grid.config.level = node == 1 ? VIEW_LEVEL_OLDEST : VIEW_LEVEL;
         grid_start (&s_grid, node > 0);
     }
     grid_until (&s_grid, 15000, grid_healthy);
-    ck_assert_uint_eq (grid_view (&s_grid)->level, 1);
+    ck_assert_uint_eq (grid_view (&s_grid)->level, VIEW_LEVEL_OLDEST);
 }
 
-TEST (an_old_member_that_was_away_while_the_level_was_raised_learns_that_it_is_none)
+TEST (a_member_that_was_removed_before_the_upgrade_learns_it_afterward)
 {
-    s_grid.config.level = 1;
+    s_grid.config.level = VIEW_LEVEL_OLDEST;
     grid_begin (&s_grid, 4);
     for (unsigned node = 1; node < 4; node++)
         s_replace (node, 0);
@@ -217,6 +192,48 @@ TEST (clusters_have_names_that_must_agree)
     snprintf (s_grid.config.name, sizeof s_grid.config.name, "sales");
     grid_start (&s_grid, true);
     grid_until (&s_grid, 10000, grid_healthy);
+}
+
+//  The fourth member does not vote, so it starts from a committed view. Only `_i` has a cluster.name, or all.
+TEST_LOOP (the_coordinator_completes_a_converted_view, 0, 5)
+{
+    s_grid.disks = true;
+    s_grid.config.self.keys = MEMBER_KEYS_ONLY;
+    s_grid.config.self.syncs = 1;
+    grid_begin (&s_grid, 4);
+    grid_kill_and_convert (&s_grid);
+    for (unsigned node = 0; node < 4; node++) {
+        strcpy (s_grid.config.name, _i == 4 || node == (unsigned) _i ? "orders" : "");
+        grid_return (&s_grid, node);
+    }
+    for (unsigned step = 0; step < 1000; step++) {
+        for (unsigned node = 0; node < 4; node++)
+            cluster_clock (s_grid.nodes[node].cluster, s_grid.now, s_grid.now + 1800000000000);
+        grid_run (&s_grid, 10);
+    }
+    grid_until (&s_grid, 20000, grid_healthy);
+
+    const view_t *view = grid_view (&s_grid);
+    ck_assert_str_eq (view->name, "orders");
+    ck_assert_uint_eq (view->agreed.lease, 800);
+    ck_assert_uint_ge (view->era_began, 1800000000000);
+    ck_assert_uint_eq (view->numbering.bits, NUMBERING_BITS);
+    for (const member_t *member = view->members; member < view->members + 4; member++)
+        ck_assert (!strcmp (member->release, "9.9") && member->keys == MEMBER_KEYS_ONLY && member->syncs);
+    ck_assert_uint_eq (view->level, VIEW_LEVEL_OLDEST);
+    ck_assert_uint_eq (s_finish (NULL), ZGRID_OK);
+    ck_assert_uint_eq (grid_view (&s_grid)->level, VIEW_LEVEL);
+}
+
+TEST (a_restart_does_not_name_a_cluster_that_has_no_name_on_purpose)
+{
+    s_grid.disks = true;
+    grid_begin (&s_grid, 3);
+    strcpy (s_grid.config.name, "orders");
+    grid_kill (&s_grid, 1);
+    grid_return (&s_grid, 1);
+    grid_until (&s_grid, 20000, grid_healthy);
+    ck_assert_str_eq (grid_view (&s_grid)->name, "");
 }
 
 TEST (who_is_for_another_cluster_founds_none_with_these)

@@ -183,17 +183,16 @@ TEST (one_of_two_members_cannot_decide_while_the_other_is_down)
     ck_assert_uint_eq (s_agreed ()->policy, MAP_POLICY_NONE);
 }
 
-TEST (an_upgrade_keeps_mixed_policies_and_takes_the_longest_lease)
+TEST (a_view_without_agreed_settings_keeps_mixed_policies_and_takes_the_longest_lease)
 {
-    const char *text;
-    s_grid.config.level = 4;
     grid_begin (&s_grid, 3);
-    s_grid.config.level = VIEW_LEVEL;
-    for (unsigned node = 0; node < 3; node++)
-        s_restart (node, node == 1 ? 900 : 800, 450);
+    grid_kill_and_convert (&s_grid);
+    for (unsigned node = 0; node < 3; node++) {
+        s_grid.config.timing.lease = node == 1 ? 900 : 800;
+        grid_return (&s_grid, node);
+    }
     s_request_policy (1, MAP_POLICY_LRU);
-    ck_assert_uint_eq (s_agreed ()->lease, 0);
-    ck_assert_uint_eq (grid_admin (&s_grid, 0, "upgrade finish", &text), 0);
+    grid_until (&s_grid, 30000, grid_healthy);
     grid_run (&s_grid, 2000);
     s_expect_finding ("each uses its own");
     ck_assert_uint_eq (s_agreed ()->lease, 900);
@@ -227,40 +226,12 @@ TEST (malformed_requests_are_rejected)
                                                 &(peer_message_t) { PEER_SETTINGS, .settings = bad[at] }));
 }
 
-TEST (volatile_lru_counts_as_none_until_the_upgrade_is_finished)
+TEST (volatile_lru_can_be_agreed_and_set_for_a_map)
 {
-    const char *text;
-    s_grid.config.level = 5;
     grid_begin (&s_grid, 3);
-    s_grid.config.level = VIEW_LEVEL;
-    for (unsigned node = 0; node < 3; node++) {
-        s_restart (node, 800, s_grid.config.timing.detection);
-        s_request_policy (node, MAP_POLICY_LRU);
-    }
-    ck_assert_uint_eq (s_agreed ()->policy, MAP_POLICY_LRU);
     for (unsigned node = 0; node < 3; node++)
         s_request_policy (node, MAP_POLICY_VOLATILE_LRU);
-    ck_assert_uint_eq (s_agreed ()->policy, MAP_POLICY_NONE);
-    s_expect_finding ("volatile-lru, which counts as none until");
-    ck_assert_uint_eq (grid_admin (&s_grid, 0, "map m policy volatile-lru", &text), ZGRID_MISMATCH);
-
-    ck_assert_msg (grid_admin (&s_grid, 0, "upgrade finish", &text) == ZGRID_OK, "%s", text);
-    grid_run (&s_grid, 2000);
     ck_assert_uint_eq (s_agreed ()->policy, MAP_POLICY_VOLATILE_LRU);
     ck_assert_str_eq (s_findings (), "");
-    ck_assert_uint_eq (grid_admin (&s_grid, 0, "map m policy volatile-lru", &text), ZGRID_OK);
-}
-
-//  This is how a member of any release learns that it has been removed.
-TEST (a_view_at_level_1_has_none_in_place_of_volatile_lru)
-{
-    const char *text;
-    grid_begin (&s_grid, 1);
-    ck_assert_uint_eq (grid_admin (&s_grid, 0, "map m policy volatile-lru", &text), ZGRID_OK);
-    view_t old = *grid_view (&s_grid);
-    old.level = 1;
-    view_encode (&old, &s_text);
-    view_t *decoded = view_decode (buf_bytes (&s_text), &text);
-    ck_assert_uint_eq (view_map (decoded, bytes_str ("m"))->policy, MAP_POLICY_NONE);
-    view_destroy (&decoded);
+    ck_assert_uint_eq (grid_admin (&s_grid, 0, "map m policy volatile-lru", NULL), ZGRID_OK);
 }

@@ -52,7 +52,7 @@ TEST_CASE ("clock", .setup = s_setup, .teardown = s_teardown, .timeout = TEST_TI
 TEST (one_wrong_clock_of_many_is_found_by_its_node_alone)
 {
     grid_begin (&s_grid, 5);
-    for (unsigned node = 0; node < 5; node++) // Releases that do not tell theirs: nobody can say
+    for (unsigned node = 0; node < 5; node++) // No node has a wall clock yet
         ck_assert_int_eq (cluster_skew (s_grid.nodes[node].cluster), 0);
     for (unsigned node = 0; node < 5; node++)
         s_set (node, 0);

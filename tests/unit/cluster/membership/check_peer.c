@@ -1,5 +1,5 @@
 //  check_peer: the bytes of every message between nodes, and which variations of them are accepted. Members
-//  of older releases read these bytes, so they must never change.
+//  of the previous release read these bytes, so they must never change.
 //  SPDX-License-Identifier: MPL-2.0
 #include "cluster/membership/peer.h"
 #include "lib/test.h"
@@ -16,7 +16,7 @@
 #define BALLOT .ballot = { .counter = 1, .node = 2 }
 #define CANDIDACY BALLOT, .accepted = { .counter = 3, .node = 4 }, .version = 5
 #define MEETING .partitions = 1, .member = RAW ("m"), .known_version = 2, .promise = 3, .others = RAW ("\x90")
-#define IDENTITY .level = 4, .release = RAW ("r"), .name = RAW ("n")
+#define IDENTITY .level = 4, .release = RAW ("r"), .name = RAW ("n"), .keys = 5
 #define BEAT .generation = 1, .sent_at = 2, .known_version = 3, .deaf = 4, .echo = 5
 #define BEAT_ACK .sent_at = 1, .cfg = 2, .coordinator = 3, .clock = 4
 
@@ -29,12 +29,12 @@ static const sample_t s_samples[] = {
     SAMPLE (MEET, "\x96\x01\1\xc4\1m\2\3\x90", MEETING),
     SAMPLE (MEET_ANSWER, "\x96\x02\1\xc4\1m\2\3\x90", MEETING),
     SAMPLE (MEET, "\x9a\x01\1\xc4\1m\2\3\x90\4\xa1r\xa1n\5", MEETING, .has_identity = true,
-            .identity = { IDENTITY, .has_keys = true, .keys = 5 }),
+            .identity = { IDENTITY }),
     SAMPLE (MEET_ANSWER, "\x9a\x02\1\xc4\1m\2\3\x90\4\xa1r\xa1n\5", MEETING, .has_identity = true,
-            .identity = { IDENTITY, .has_keys = true, .keys = 5 }),
+            .identity = { IDENTITY }),
     SAMPLE (REFUSED, "\x92\x03\xa1w", .why = RAW ("w")),
     SAMPLE (REFUSED, "\x93\x03\xa1w\xa1p", .why = RAW ("w"), .has_endpoint = true, .endpoint = RAW ("p")),
-    SAMPLE (ABOUT, "\x95\x04\1\4\xa1r\xa1n", .asks = 1, .identity = { IDENTITY }),
+    SAMPLE (ABOUT, "\x96\x04\1\4\xa1r\xa1n\5", .asks = 1, .identity = { IDENTITY }),
     SAMPLE (OFFER_PLEASE, "\x93\x05\1\2", ROW),
     SAMPLE (OFFER, "\x94\x06\1\2\3", ROW, .node = 3),
     SAMPLE (LINK_DOWN, "\x94\x07\1\2\3", ROW, .node = 3),
@@ -62,10 +62,8 @@ static const sample_t s_samples[] = {
     SAMPLE (HB, "\x97\x14\1\2\3\4\5\xc4\1x", BEAT, .has_doubts = true, .doubts = RAW ("x")),
     SAMPLE (HB, "\x98\x14\1\2\3\4\5\xc4\1x\1", BEAT, .has_doubts = true, .doubts = RAW ("x"),
             .has_restarted = true, .restarted = 1),
-    SAMPLE (HB_ACK, "\x95\x15\1\2\3\4", BEAT_ACK),
-    SAMPLE (HB_ACK, "\x96\x15\1\2\3\4\5", BEAT_ACK, .has_wall_clock = true, .wall_clock = 5),
-    SAMPLE (HB_ACK, "\x97\x15\1\2\3\4\5\1", BEAT_ACK, .has_wall_clock = true, .wall_clock = 5,
-            .has_distrust = true, .distrusts = 1),
+    SAMPLE (HB_ACK, "\x96\x15\1\2\3\4\5", BEAT_ACK, .wall_clock = 5),
+    SAMPLE (HB_ACK, "\x97\x15\1\2\3\4\5\1", BEAT_ACK, .wall_clock = 5, .has_distrust = true, .distrusts = 1),
     SAMPLE (ADMIN, "\x93\x1b\1\x91\xa1w", .number = 1, .words = RAW ("\x91\xa1w")),
     SAMPLE (ADMIN_ANSWER, "\x94\x1c\1\2\xa1t", .number = 1, .status = 2, .text = RAW ("t")),
     SAMPLE (SWIM_PING, "\x93\x1e\1\x90", .number = 1, .updates = RAW ("\x90")),
@@ -206,6 +204,6 @@ TEST (ignorable_fields_end_at_the_first_mistake)
     ck_assert (s_decode (bytes_str ("\x98\x2e\1\2\3\4\5\xa1x\7"), &message));
     const snap_begin_ack_msg_t *ack = &message.snap_begin_ack;
     ck_assert (ack->credit == 4 && ack->next == 5 && ack->since == 0 && ack->ranges == 0);
-    ck_assert (s_decode (bytes_str ("\x96\x15\1\2\3\4\xa1x"), &message));
-    ck_assert (message.hb_ack.clock == 4 && !message.hb_ack.has_wall_clock);
+    ck_assert (s_decode (bytes_str ("\x97\x15\1\2\3\4\5\xa1x"), &message));
+    ck_assert (message.hb_ack.wall_clock == 5 && !message.hb_ack.has_distrust);
 }

@@ -198,7 +198,6 @@ TEST (a_partition_can_be_recovered_as_soon_as_it_is_reported_lost)
     ck_assert_uint_gt (grid_view (&s_grid)->parts[partition].epoch, part.epoch);
 }
 
-//  Those of release 0.1 would refuse the message.
 TEST (members_without_a_folder_are_not_asked)
 {
     s_lose (false);

@@ -19,10 +19,9 @@ s_has_failed_over (grid_t *grid)
 
 //  Kills one of three members, and returns the milliseconds until it is no longer a primary.
 static uint64_t
-s_failover_time (uint8_t level, int victim, bool refuses_connections)
+s_failover_time (int victim, bool refuses_connections)
 {
     grid_init (&s_grid, (uint64_t) victim + 1);
-    s_grid.config.level = level;
     s_grid.config.timing.lease = s_grid.config.timing.detection = 1000;
     unsigned node = (grid_begin (&s_grid, 3) + (unsigned) victim) % 3;
     grid_run (&s_grid, 3000);
@@ -41,21 +40,16 @@ TEST_CASE ("renewals", .timeout = TEST_TIMEOUT);
 
 TEST_LOOP (a_killed_member_is_replaced_after_its_read_lease, 0, 3)
 {
-    uint64_t took = s_failover_time (4, _i, true);
+    uint64_t took = s_failover_time (_i, true);
     ck_assert_uint_gt (took, 250);
     ck_assert_uint_lt (took, 500);
 }
 
 TEST_LOOP (a_silent_member_is_replaced_as_soon_as_it_is_suspected, 0, 3)
 {
-    uint64_t took = s_failover_time (4, _i, false);
+    uint64_t took = s_failover_time (_i, false);
     ck_assert_uint_gt (took, 875);
     ck_assert_uint_lt (took, 1100);
-}
-
-TEST (an_older_level_waits_for_the_full_lease)
-{
-    ck_assert_uint_gt (s_failover_time (3, 1, true), 1200);
 }
 
 //  The voter had accepted a change of voters, which the next coordinator has replaced with the old set.

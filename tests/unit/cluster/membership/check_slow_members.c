@@ -1,7 +1,6 @@
 //  check_slow_members: when the coordinator quarantines a slow member, and when it only reports it.
 //  SPDX-License-Identifier: MPL-2.0
 #include "monitoring/checkup/stuck_threads.h"
-#include "protocol/feature.h"
 #include "cluster/health/wait_window.h"
 #include "lib/grid.h"
 #include "lib/test.h"
@@ -12,11 +11,10 @@ static unsigned s_leader, s_one, s_other; // The coordinator at the start, and t
 static char s_text[VIEW_MAP_MAX + 1];     // Of the last finding
 
 static void
-s_begin (unsigned members, uint8_t level)
+s_begin (unsigned members)
 {
     grid_init (&s_grid, 11);
     s_grid.config.slow_wait = 1000;
-    s_grid.config.level = level;
     s_leader = grid_begin (&s_grid, members);
     s_one = (s_leader + 1) % members;
     s_other = (s_leader + 2) % members;
@@ -87,7 +85,7 @@ TEST_CASE ("slow", .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
 
 TEST_LOOP (a_slow_disk_is_quarantined_once_and_returns_when_it_is_fast, 0, 2)
 {
-    s_begin (3, VIEW_LEVEL);
+    s_begin (3);
     unsigned slow = _i ? s_leader : s_one;
     s_slow_disk_for (3000, slow, 4000);
     ck_assert_uint_eq (s_quarantine (slow), LINK_SLOW_DISK);
@@ -101,7 +99,7 @@ TEST_LOOP (a_slow_disk_is_quarantined_once_and_returns_when_it_is_fast, 0, 2)
 
 TEST (a_relapse_doubles_the_quarantine)
 {
-    s_begin (3, VIEW_LEVEL);
+    s_begin (3);
     s_slow_disk_for (1000, s_one, 2000);
     grid_until (&s_grid, 25000, grid_healthy);
     grid_run (&s_grid, 3000);
@@ -125,7 +123,7 @@ TEST (a_member_that_restarts_is_not_judged_by_the_reports_of_its_last_run)
 
 TEST (slow_acknowledgements_need_two_witnesses)
 {
-    s_begin (3, VIEW_LEVEL);
+    s_begin (3);
     const s_wait_t waits[] = { { s_one, s_other, { 2000, 2000 } },
                                { s_one, s_leader, { 2000, 2000 } },
                                { s_leader, s_one, { 2000, 2000 } },
@@ -139,7 +137,7 @@ TEST (slow_acknowledgements_need_two_witnesses)
 
 TEST (nobody_is_quarantined_if_another_member_is_becoming_as_slow)
 {
-    s_begin (3, VIEW_LEVEL);
+    s_begin (3);
     const s_wait_t waits[] = { { s_other, s_other, { 0, 400 } }, { s_one, s_one, { 1500, 1500 } } };
     s_report_for (10000, waits, 2);
     ck_assert_uint_eq (s_count_quarantines (), 0);
@@ -149,7 +147,7 @@ TEST (nobody_is_quarantined_if_another_member_is_becoming_as_slow)
 
 TEST (a_minority_of_slow_disks_is_quarantined)
 {
-    s_begin (5, VIEW_LEVEL);
+    s_begin (5);
     const s_wait_t waits[] = { { s_other, s_other, { 3000, 3000 } },
                                { s_one, s_one, { 3000, 3000 } },
                                { s_leader, s_leader, { 3000, 3000 } } };
@@ -162,7 +160,7 @@ TEST (a_minority_of_slow_disks_is_quarantined)
 
 TEST_LOOP (a_member_that_is_needed_is_only_reported, 0, 2)
 {
-    s_begin (3, VIEW_LEVEL);
+    s_begin (3);
     ck_assert_uint_eq (grid_admin (&s_grid, s_leader, _i ? "map orders min_sync 2" : "set copies 1", NULL),
                        0);
     grid_run (&s_grid, 5000);
@@ -174,7 +172,7 @@ TEST_LOOP (a_member_that_is_needed_is_only_reported, 0, 2)
 
 TEST (a_quarantined_member_returns_if_writes_need_it)
 {
-    s_begin (3, VIEW_LEVEL);
+    s_begin (3);
     ck_assert_uint_eq (grid_admin (&s_grid, s_leader, "set copies 3", NULL), 0);
     grid_run (&s_grid, 5000);
     s_slow_disk_for (5000, s_one, 4000);
@@ -188,7 +186,7 @@ TEST (a_quarantined_member_returns_if_writes_need_it)
 //  The member is needed before its least time is over or afterward, and briefly or for longer than that time.
 TEST_LOOP (a_return_that_writes_have_forced_is_no_relapse, 0, 4)
 {
-    s_begin (3, VIEW_LEVEL);
+    s_begin (3);
     ck_assert_uint_eq (grid_admin (&s_grid, s_leader, "set copies 3", NULL), 0);
     grid_run (&s_grid, 5000);
     s_slow_disk_for (_i & 1 ? 30000 : 5000, s_one, 4000);
@@ -202,7 +200,7 @@ TEST_LOOP (a_return_that_writes_have_forced_is_no_relapse, 0, 4)
 
 TEST (a_needed_member_returns_although_it_has_no_replica_left)
 {
-    s_begin (3, VIEW_LEVEL);
+    s_begin (3);
     s_slow_disk_for (30000, s_one, 4000);
     ck_assert_uint_eq (grid_admin (&s_grid, s_leader, "set copies 3", NULL), 0);
     ck_assert_uint_eq (grid_admin (&s_grid, s_leader, "map orders min_sync 3", NULL), 0);
@@ -213,7 +211,7 @@ TEST (a_needed_member_returns_although_it_has_no_replica_left)
 
 TEST (a_shorter_delay_is_a_hint_even_at_a_member_that_does_not_vote)
 {
-    s_begin (4, VIEW_LEVEL);
+    s_begin (4);
     unsigned outsider = 0;
     while (view_is_voter (grid_view (&s_grid), grid_id (&s_grid, outsider)))
         outsider++;
@@ -226,7 +224,7 @@ TEST (a_shorter_delay_is_a_hint_even_at_a_member_that_does_not_vote)
 //  In the second run, the whole machine is overloaded.
 TEST_LOOP (a_member_is_quarantined_if_it_alone_lacks_cpu_time, 0, 2)
 {
-    s_begin (3, VIEW_LEVEL);
+    s_begin (3);
     for (unsigned round = 0; round < 30; round++) {
         s_grid.nodes[s_one].paused_until = s_grid.now + 450;
         if (_i)
@@ -235,13 +233,6 @@ TEST_LOOP (a_member_is_quarantined_if_it_alone_lacks_cpu_time, 0, 2)
     }
     ck_assert_uint_eq (s_quarantine (s_one), _i ? LINK_NONE : LINK_SLOW_CPU);
     grid_until (&s_grid, 30000, grid_healthy);
-}
-
-TEST (nobody_is_quarantined_below_format_level_4)
-{
-    s_begin (3, 3);
-    s_slow_disk_for (10000, s_one, 4000);
-    ck_assert_uint_eq (s_count_quarantines (), 0);
 }
 
 //  `reporters` has a bit for each member that says that the work of `node` stands still. GRID_MAX: its own.
@@ -261,7 +252,6 @@ s_stall_for (uint64_t milliseconds, unsigned reporters, unsigned node)
 TEST_LOOP (a_stuck_member_stays_out_until_it_recovers_even_without_slow_wait, 0, 2)
 {
     grid_init (&s_grid, 11);
-    s_grid.config.level = VIEW_LEVEL;
     unsigned stuck = (grid_begin (&s_grid, 3) + (unsigned) _i) % 3;
     s_stall_for (70000, 1u << stuck, stuck);
     ck_assert_uint_eq (s_quarantine (stuck), LINK_STUCK);
@@ -271,7 +261,7 @@ TEST_LOOP (a_stuck_member_stays_out_until_it_recovers_even_without_slow_wait, 0,
 
 TEST (a_stall_that_others_report_needs_two_witnesses)
 {
-    s_begin (3, VIEW_LEVEL);
+    s_begin (3);
     s_stall_for (5000, 1u << s_leader, s_one);
     ck_assert_uint_eq (s_count_quarantines (), 0);
     s_stall_for (1000, 1u << s_leader | 1u << s_other, s_one);
@@ -280,24 +270,17 @@ TEST (a_stall_that_others_report_needs_two_witnesses)
 
 TEST (a_stall_is_only_reported_if_all_members_have_one)
 {
-    s_begin (3, VIEW_LEVEL);
+    s_begin (3);
     s_stall_for (30000, 7, GRID_MAX);
     ck_assert_uint_eq (s_count_quarantines (), 0);
     ck_assert_uint_eq (s_check (s_other, s_one), FINDING_STALLED);
     ck_assert_ptr_nonnull (strstr (s_text, "other members are slow too"));
 }
 
-TEST (older_format_levels_have_no_quarantine_for_stalls)
-{
-    s_begin (3, FEATURE_STALL_REPORTS - 1);
-    s_stall_for (5000, 7, s_one);
-    ck_assert_uint_eq (s_count_quarantines (), 0);
-}
-
 TEST (a_quarantined_member_cannot_force_a_quorum_while_the_voters_are_there)
 {
     const char *text;
-    s_begin (3, VIEW_LEVEL);
+    s_begin (3);
     s_slow_disk_for (5000, s_one, 4000);
     ck_assert (!grid_leased (&s_grid, s_one));
     ck_assert_uint_eq (grid_admin (&s_grid, s_one, "refound accept-data-loss", &text), ZGRID_MISMATCH);
@@ -306,7 +289,7 @@ TEST (a_quarantined_member_cannot_force_a_quorum_while_the_voters_are_there)
 TEST (a_stuck_thread_raises_an_alarm_and_reaches_the_coordinator)
 {
     alarms_t alarms = { .changed = false };
-    s_begin (3, VIEW_LEVEL);
+    s_begin (3);
     cluster_t *cluster = s_grid.nodes[s_one].cluster;
     stuck_threads_report (cluster, grid_id (&s_grid, s_one), &alarms, 6000, "journal", s_grid.now);
     grid_run (&s_grid, 1000);
@@ -318,7 +301,7 @@ TEST (a_stuck_thread_raises_an_alarm_and_reaches_the_coordinator)
 
 TEST (a_slow_disk_whose_vote_is_needed_is_only_reported)
 {
-    s_begin (3, VIEW_LEVEL);
+    s_begin (3);
     grid_kill (&s_grid, s_other);
     grid_run (&s_grid, 10000);
     s_slow_disk_for (5000, s_one, 4000);

@@ -154,19 +154,3 @@ TEST (a_node_that_is_alone_knows_at_once_and_that_it_was_meant_to_be)
     grid_until (&s_grid, 12000, grid_healthy);
     ck_assert (!cluster_is_solitary (s_grid.nodes[0].cluster));
 }
-
-//  A member of an unknown release is asked for its report in only two surveys, in case it is 0.1.
-TEST (a_repeated_request_for_a_report_counts_as_one)
-{
-    unsigned coordinator = grid_begin (&s_grid, 3);
-    s_asker = (coordinator + 1) % 3;
-    s_deaf = (coordinator + 2) % 3;
-    s_grid.nodes[s_deaf].cut = true;
-    grid_run (&s_grid, 2 * GRID_DELAY_MAX);
-    peer_t *peer = peer_find (s_grid.nodes[s_asker].cluster, grid_id (&s_grid, s_deaf));
-    peer->about.level = 0;
-    s_ask (s_asker);
-    ck_assert (!s_answers (s_deaf));
-    ck_assert_uint_eq (peer->about.level, 0);
-    ck_assert_uint_eq (peer->survey.unreported, 1);
-}

@@ -444,12 +444,3 @@ TEST (a_failed_move_keeps_the_replica)
     s_run (5);
     ck_assert (s_holds (from, 5) && !grid_view (&s_grid)->parts[5].replaced);
 }
-
-TEST (moving_needs_format_level_4)
-{
-    s_grid.config.level = 3;
-    s_begin (4);
-    s_grow_neighbors (48 * S_MB);
-    ck_assert_uint_eq (s_move (5, s_first (5, true), s_first (5, false)), ZGRID_MISMATCH);
-    s_expect_rest ();
-}

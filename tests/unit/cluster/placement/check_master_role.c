@@ -183,11 +183,3 @@ TEST (a_second_failover_is_rejected_while_the_first_is_in_progress)
     grid_run (&s_grid, 500);
     ck_assert_uint_eq (grid_admin (&s_grid, 1, "failover", &s_text), ZGRID_EXISTS);
 }
-
-TEST (it_needs_the_format_level_of_its_release)
-{
-    s_grid.config.level = 5;
-    s_begin ();
-    ck_assert_uint_eq (grid_admin (&s_grid, 0, "failover", &s_text), ZGRID_MISMATCH);
-    ck_assert_ptr_nonnull (strstr (s_text, "zgrid upgrade"));
-}

@@ -12,7 +12,6 @@ s_view (const char *zones)
 {
     view_t *view = view_new (1);
     ck_assert_ptr_nonnull (view);
-    view->level = VIEW_LEVEL;
     view->voters_max = 5;
     for (size_t at = 0; zones[at]; at++) {
         member_t member = { .id = at + 1 };
@@ -24,10 +23,9 @@ s_view (const char *zones)
 }
 
 static unsigned
-s_wanted (const char *zones, uint8_t level)
+s_wanted (const char *zones)
 {
     view_t *view = s_view (zones);
-    view->level = level;
     unsigned wanted = voters_wanted (view);
     view_destroy (&view);
     return wanted;
@@ -37,15 +35,14 @@ TEST_CASE ("voters", .timeout = TEST_TIMEOUT);
 
 TEST (three_voters_are_preferred_if_five_would_depend_on_one_zone)
 {
-    ck_assert_uint_eq (s_wanted ("ab", VIEW_LEVEL), 1);
-    ck_assert_uint_eq (s_wanted ("aaab", VIEW_LEVEL), 3);
-    ck_assert_uint_eq (s_wanted ("------", VIEW_LEVEL), 5);
-    ck_assert_uint_eq (s_wanted ("aaabbb", VIEW_LEVEL), 5);
-    ck_assert_uint_eq (s_wanted ("aaabbc", VIEW_LEVEL), 5);
-    ck_assert_uint_eq (s_wanted ("aaabcd", VIEW_LEVEL), 5);
-    ck_assert_uint_eq (s_wanted ("aaaabc", VIEW_LEVEL), 3);
-    ck_assert_uint_eq (s_wanted ("aaa--", VIEW_LEVEL), 3);
-    ck_assert_uint_eq (s_wanted ("aaaabc", 2), 5);
+    ck_assert_uint_eq (s_wanted ("ab"), 1);
+    ck_assert_uint_eq (s_wanted ("aaab"), 3);
+    ck_assert_uint_eq (s_wanted ("------"), 5);
+    ck_assert_uint_eq (s_wanted ("aaabbb"), 5);
+    ck_assert_uint_eq (s_wanted ("aaabbc"), 5);
+    ck_assert_uint_eq (s_wanted ("aaabcd"), 5);
+    ck_assert_uint_eq (s_wanted ("aaaabc"), 3);
+    ck_assert_uint_eq (s_wanted ("aaa--"), 3);
 }
 
 TEST (votes_move_one_at_a_time_and_the_first_voter_stays)

@@ -196,13 +196,12 @@ TEST (several_are_changed_at_once_or_a_sentence_names_the_word)
     ck_assert_uint_eq (s_change (&map, "ttl 9", why), ZGRID_OK);
 }
 
-TEST (a_setting_of_a_later_level_is_named_unless_it_is_as_usual)
+TEST (the_newest_level_has_every_setting)
 {
-    map_settings_t map = { .min_sync = 1 };
-    ck_assert_ptr_null (map_settings_later (&map, 0));
-    map.ttl = 5;
-    ck_assert_str_eq (map_settings_later (&map, 0), "ttl");
-    ck_assert_ptr_null (map_settings_later (&map, 1));
+    map_settings_t map = { 0 };
+    for (unsigned number = 0; number < MAP_SETTINGS; number++)
+        map_settings_put (&map, number, map_settings_list[number].most);
+    ck_assert_ptr_null (map_settings_later (&map, VIEW_LEVEL));
 }
 
 TEST (a_word_that_cannot_be_shown_is_not_shown)

@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "cluster/cluster_impl.h"
-#include "protocol/feature.h"
 #include "cluster/view/lease.h"
 #include "cluster/view/view.h"
 #include "lib/test.h"
@@ -15,10 +14,9 @@ static const numbering_t s_new = { 0, 1, NUMBERING_BITS };
 static view_t *s_view;
 
 static const numbering_t *
-s_open (uint8_t level, uint64_t epoch)
+s_open (uint64_t epoch)
 {
     s_view = view_new (2);
-    s_view->level = level;
     s_view->parts[0].epoch = 3;
     s_view->parts[1].epoch = epoch;
     return &s_view->numbering;
@@ -40,10 +38,8 @@ TEST (a_million_restarts_leave_tokens_to_the_clock)
 
 TEST (an_upgrade_narrows_only_the_ranges_of_future_epochs)
 {
-    const numbering_t *numbering = s_open (4, 100);
-    ck_assert (!numbering_upgrade (s_view));
+    const numbering_t *numbering = s_open (100);
     ck_assert_uint_eq (numbering_hard_limit (numbering, 100), UINT64_MAX);
-    s_view->level = FEATURE_WIDE_NUMBERS;
     ck_assert (numbering_upgrade (s_view));
     ck_assert (!numbering_upgrade (s_view));
     for (uint64_t epoch = 1; epoch < 200; epoch++) {
@@ -60,7 +56,7 @@ TEST (an_upgrade_narrows_only_the_ranges_of_future_epochs)
 TEST_LOOP (a_restore_starts_above_the_backup_and_above_the_cluster, 0, 4)
 {
     static const uint64_t backups[] = { 1, 97, 5000, LOCK_EPOCH_MAX - 1 };
-    const numbering_t *numbering = s_open (VIEW_LEVEL, 100000);
+    const numbering_t *numbering = s_open (100000);
     s_view->numbering = s_new;
     ck_assert (!numbering_restore (s_view, LOCK_EPOCH_MAX, 0) && !numbering_restore (s_view, UINT64_MAX, 0));
     ck_assert (numbering_restore (s_view, backups[_i], 0));
@@ -71,12 +67,12 @@ TEST_LOOP (a_restore_starts_above_the_backup_and_above_the_cluster, 0, 4)
     ck_assert_uint_le (numbering_start (numbering, 100000), start);
 }
 
-TEST_LOOP (a_restore_shifts_the_ranges_at_random_from_level_6, 5, 7)
+TEST (a_restore_shifts_the_ranges_at_random)
 {
-    const numbering_t *numbering = s_open ((uint8_t) _i, 10);
+    const numbering_t *numbering = s_open (10);
     s_view->numbering = s_new;
     ck_assert (numbering_restore (s_view, 1, 12345));
-    ck_assert_uint_eq (numbering_start (numbering, s_view->restored), WIDE (2) + (_i == 6 ? 12345 : 0));
+    ck_assert_uint_eq (numbering_start (numbering, s_view->restored), WIDE (2) + 12345);
     for (uint64_t epoch = s_view->restored; epoch < 3000; epoch++) {
         uint64_t next = numbering_start (numbering, epoch + 1);
         ck_assert_uint_eq (numbering_epoch_of (numbering, next - 1), epoch);
@@ -86,7 +82,7 @@ TEST_LOOP (a_restore_shifts_the_ranges_at_random_from_level_6, 5, 7)
     }
 }
 
-TEST (an_older_release_restores_above_every_number_of_a_backup)
+TEST (the_wide_range_of_a_backup_covers_all_its_numbers)
 {
     for (uint64_t epoch = 1; epoch < 5000; epoch++)
         ck_assert_uint_ge (WIDE (numbering_backup_epoch (&s_new, epoch) + 1),

@@ -116,62 +116,63 @@ TEST (what_is_encoded_is_decoded)
     ck_assert_ptr_null (view);
 }
 
-//  The bytes of release 0.1, whose members compare the number of fields: they never change.
-TEST (level_1_is_what_the_first_release_speaks)
+//  Gives a value to fields of every kind that s_view leaves at their defaults.
+static void
+s_fill (view_t *view)
 {
-    view_t *view = s_view (), *next = view_copy (view);
-    buf_t bytes = BUF_INIT;
-    snprintf (view->members[0].release, sizeof view->members[0].release, "0.2");
     snprintf (view->name, sizeof view->name, "orders");
-    view_encode (view, &bytes);
-    ck_assert_uint_eq (bytes.size, 294);
-    ck_assert_uint_eq (view_digest (buf_bytes (&bytes)), UINT64_C (0xe157090d3410a2e6));
-    next->version++;
-    next->era++;
-    next->members[0].status = MEMBER_LEAVING;
-    next->parts[3].epoch++;
-    next->maps[0].ttl--;
-    buf_reset (&bytes);
-    ck_assert (view_delta (view, next, &bytes));
-    ck_assert_uint_eq (bytes.size, 124);
-    ck_assert_uint_eq (view_digest (buf_bytes (&bytes)), UINT64_C (0x4265e60137759ad7));
-    next->level = 2;
-    ck_assert (!view_delta (view, next, &bytes));
-    buf_clear (&bytes);
-    view_destroy (&view);
-    view_destroy (&next);
+    view->era_began = 1800000000000;
+    view->agreed = (agreed_settings_t) { 1000, 900, 800, 700, 600, MAP_POLICY_VOLATILE_LRU };
+    view->numbering = (numbering_t) { 5, 1, NUMBERING_BITS };
+    snprintf (view->members[0].release, sizeof view->members[0].release, "0.7.0");
+    view->members[0].keys = MEMBER_KEYS_ONLY;
+    view->members[0].diverged = DIVERGED_YES;
+    view->parts[1] = (part_t) {
+        .epoch = 9, .primary = 30, .reps_count = 1, .reps = { 30 }, .standby = 10, .electable = true
+    };
+    view->parts[2].replaced = 10;
+    view->parts[2].pinned = view->parts[4].sealed = true;
+    view->parts[4].committed = 77;
+    view->parts[4].jump = (part_jump_t) { .from = 7, .to = 900, .tenure = 1 };
+    forks_open (view->parts[5].forks, 5);
+    view->maps[0].policy = MAP_POLICY_VOLATILE_LRU;
+    view->maps[0].tracking = view->maps[0].protected = 1;
 }
 
-//  Level 2 is frozen too: a field of a later level must not appear in it.
-TEST (level_2_is_what_release_0_2_speaks)
+//  The previous release's own code has produced these figures, so they must not change.
+TEST (the_oldest_level_has_the_bytes_of_the_previous_release)
 {
     view_t *view = s_view ();
     buf_t bytes = BUF_INIT;
-    view->level = 2;
-    snprintf (view->members[0].release, sizeof view->members[0].release, "0.2.0");
-    snprintf (view->name, sizeof view->name, "orders");
+    view->level = VIEW_LEVEL_OLDEST;
+    s_fill (view);
     view_t *next = view_copy (view);
     view_encode (view, &bytes);
-    ck_assert_uint_eq (bytes.size, 317);
-    ck_assert_uint_eq (view_digest (buf_bytes (&bytes)), UINT64_C (0xc2f03c1d2884e2d5));
+    ck_assert_uint_eq (bytes.size, 419);
+    ck_assert_uint_eq (view_digest (buf_bytes (&bytes)), UINT64_C (0x40e140b2dc479830));
     next->version++;
+    next->era_began++;
     next->members[0].status = MEMBER_LEAVING;
     next->parts[3].epoch++;
     next->maps[0].ttl--;
     buf_reset (&bytes);
     ck_assert (view_delta (view, next, &bytes));
-    ck_assert_uint_eq (bytes.size, 131);
-    ck_assert_uint_eq (view_digest (buf_bytes (&bytes)), UINT64_C (0xa5a97f4fb514c40c));
+    ck_assert_uint_eq (bytes.size, 196);
+    ck_assert_uint_eq (view_digest (buf_bytes (&bytes)), UINT64_C (0xfedb915cb500ecd3));
+    next->level = VIEW_LEVEL;
+    ck_assert (!view_delta (view, next, &bytes));
+    buf_reset (&bytes);
+    member_encode_fixed (&view->members[0], &bytes);
+    ck_assert_uint_eq (view_digest (buf_bytes (&bytes)), UINT64_C (0x6e7a15f9d3b99649));
     buf_clear (&bytes);
     view_destroy (&view);
     view_destroy (&next);
 }
 
-TEST (later_levels_have_further_fields)
+TEST (numbered_fields_are_decoded_and_other_levels_are_refused)
 {
     const char *why = NULL;
     view_t *view = s_view ();
-    view->level = VIEW_LEVEL;
     snprintf (view->name, sizeof view->name, "orders");
     memset (view->members[1].release, 'x', VIEW_RELEASE_MAX);
     view_t *again = s_again (view, &why);
@@ -183,7 +184,9 @@ TEST (later_levels_have_further_fields)
     view_destroy (&again);
     view->level++;
     ck_assert_ptr_null (s_again (view, &why));
-    ck_assert_str_eq (why, "it has a format level that this release does not know");
+    ck_assert_str_eq (why, "it has a format level that this release does not support");
+    view->level = VIEW_LEVEL_OLDEST - 1;
+    ck_assert_ptr_null (s_again (view, &why));
     view_destroy (&view);
 }
 
@@ -205,12 +208,28 @@ TEST (further_fields_are_taken_only_as_they_are_written)
     for (size_t at = 0; at < sizeof lists / sizeof *lists; at++) {
         member_t member = { 0 };
         mp_reader_t reader = mp_of (bytes_of (lists[at].bytes, lists[at].size));
-        ck_assert_msg (view_fields_decode (member_fields, &member, 2, &reader) == lists[at].good, "%zu", at);
+        ck_assert_msg (view_fields_decode (member_fields, &member, VIEW_LEVEL, &reader) == lists[at].good,
+                       "%zu", at);
     }
-    //  Settings of level 1 have their places
+    //  A setting with a fixed position is never in the list
     map_settings_t map = { 0 };
     mp_reader_t reader = mp_of (bytes_of ("\x92\x03\x01", 3));
-    ck_assert (!view_fields_decode (map_fields, &map, 2, &reader));
+    ck_assert (!view_fields_decode (map_fields, &map, VIEW_LEVEL, &reader));
+}
+
+TEST (a_field_exists_only_from_its_level_on)
+{
+    const view_field_t list[] = { { 1, VIEW_LEVEL, FIELD_NUMBER, 0, 1, 0, 9, 0 }, { 0 } };
+    uint8_t value = 5;
+    buf_t bytes = BUF_INIT;
+    view_fields_encode (list, &value, VIEW_LEVEL_OLDEST, &bytes);
+    ck_assert (bytes_equal (buf_bytes (&bytes), bytes_str ("\x90")));
+    buf_reset (&bytes);
+    view_fields_encode (list, &value, VIEW_LEVEL, &bytes);
+    mp_reader_t oldest = mp_of (buf_bytes (&bytes)), newest = oldest;
+    ck_assert (!view_fields_decode (list, &value, VIEW_LEVEL_OLDEST, &oldest));
+    ck_assert (view_fields_decode (list, &value, VIEW_LEVEL, &newest) && bytes.size == 3);
+    buf_clear (&bytes);
 }
 
 //  What each number spoils in a good view.
@@ -340,7 +359,6 @@ TEST (a_change_of_any_setting_of_a_map_is_a_change)
     const char *why = NULL;
     map_settings_t *map = &copy->maps[0];
     ck_assert (view && copy && view_equal (view, copy));
-    view->level = copy->level = VIEW_LEVEL;
 #define MAP_SETTING(type, name, level, kind, least, most, usual, purpose)                                    \
     map->name--;                                                                                             \
     ck_assert_msg (!view_equal (view, copy), #name);                                                         \
@@ -370,7 +388,7 @@ TEST_LOOP (what_is_no_view_is_refused, 0, SPOILT)
 }
 
 //  Cut anywhere, lengthened, or with any one byte changed: a view or a reason, never more.
-TEST_LOOP (no_bytes_do_harm, 1, VIEW_LEVEL + 1)
+TEST_LOOP (no_bytes_do_harm, VIEW_LEVEL_OLDEST, VIEW_LEVEL + 1)
 {
     view_t *view = s_view ();
     view->level = (uint8_t) _i;
@@ -589,7 +607,6 @@ TEST (a_row_keeps_its_jump_which_must_lead_forward)
 {
     const char *why;
     view_t *view = s_view ();
-    view->level = VIEW_LEVEL;
     view->parts[1].jump = (part_jump_t) { .from = 7, .to = UINT64_C (1) << 40, .tenure = 1 };
     view->parts[1].sealed = true;
     view_t *again = s_again (view, &why);

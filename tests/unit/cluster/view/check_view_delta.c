@@ -68,7 +68,7 @@ s_fill_head (view_t *view)
     view->move_rate = s_dice (3) ? s_dice (1000) : (uint64_t) s_dice (1000) << 40;
     view->moves_paused = (uint8_t) s_dice (2);
     view->moves_total = s_dice (500);
-    snprintf (view->name, sizeof view->name, "%s", view->level == 1 || s_dice (2) ? "" : "orders");
+    snprintf (view->name, sizeof view->name, "%s", s_dice (2) ? "" : "orders");
 }
 
 static void
@@ -103,7 +103,7 @@ s_view (uint32_t partitions)
     ck_assert_ptr_nonnull (view);
     view->cluster = 77;
     view->version = s_dice (1000);
-    view->level = (uint8_t) (1 + s_dice (VIEW_LEVEL));
+    view->level = (uint8_t) (VIEW_LEVEL_OLDEST + s_dice (2));
     s_fill_head (view);
     for (unsigned count = 1 + s_dice (9); count; count--) {
         member_t member = s_member (1 + s_dice (30));
