@@ -14,11 +14,13 @@ allowed="$allowed|v?snprintf|__v?snprintf_chk|__tls_get_addr"
 allowed="$allowed|(__isoc23_)?strto(l|ul|ll|ull|d|ld)|__errno_location|__ctype_b_loc"
 allowed="$allowed|(pow|exp|log|log2|floor|ceil|trunc|round|fabs|fmod|ldexp|frexp|modf)[fl]?"
 allowed="$allowed|(__)?is(nan|inf|finite)[fl]?"
+#  The C library may load a conversion module for iconv, but reads no other file
+allowed="$allowed|iconv(_open|_close)?"
 #  libsodium's functions of bytes, but none that draws random numbers by itself
 allowed="$allowed|crypto_(secret)?box_(open_)?(easy|detached)(_afternm)?"
 allowed="$allowed|crypto_box_beforenm|crypto_scalarmult(_base)?"
 allowed="$allowed|crypto_stream_xsalsa20(_xor_ic)?|crypto_onetimeauth_poly1305"
-allowed="$allowed|crypto_pwhash_str_verify|crypto_generichash"
+allowed="$allowed|crypto_pwhash_str_verify|crypto_generichash|crypto_hash_sha256"
 allowed="$allowed|sodium_(memcmp|memzero|is_zero|bin2hex|hex2bin|bin2base64|base642bin)"
 #  What compilers put in for sanitizers, fuzzing and coverage
 allowed="$allowed|__(asan|ubsan|tsan|sanitizer|sancov|gcov|start___sancov|stop___sancov)_?.*"

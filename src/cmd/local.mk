@@ -8,8 +8,7 @@ libzgrid_transfer_la_SOURCES = \
     src/cmd/transfer/copy/copy_groups.c src/cmd/transfer/copy/copy_reader.c src/cmd/transfer/copy/mirror_plan.c \
     src/cmd/transfer/copy/mirror_status.c src/cmd/transfer/copy/resp_dump.c src/cmd/transfer/copy/source_checks.c \
     src/cmd/transfer/copy/source_format.c \
-    src/cmd/transfer/table/csv.c src/cmd/transfer/table/table_columns.c src/cmd/transfer/table/table_header.c \
-    src/cmd/transfer/table/table_layout.c
+    src/cmd/transfer/table/csv.c src/cmd/transfer/table/table_columns.c src/cmd/transfer/table/table_layout.c
 
 #  The daemon, and the command-line tool
 bin_PROGRAMS += zgridd zgrid
@@ -29,7 +28,6 @@ zgrid_SOURCES = \
     src/cmd/transfer/collections.c src/cmd/transfer/dump.c src/cmd/transfer/import.c src/cmd/transfer/import_audit.c \
     src/cmd/transfer/import_passes.c src/cmd/transfer/import_signals.c src/cmd/transfer/input_csv.c \
     src/cmd/transfer/input_elements.c src/cmd/transfer/input_entry.c src/cmd/transfer/input_json.c \
-    src/cmd/transfer/input_settings.c \
     src/cmd/transfer/input_tsv.c src/cmd/transfer/load.c src/cmd/transfer/resp_client.c src/cmd/transfer/snapshots.c \
     src/cmd/transfer/source.c src/cmd/transfer/source_field_ttls.c src/cmd/transfer/source_olric.c \
     src/cmd/transfer/source_rdb.c src/cmd/transfer/source_redis.c src/cmd/transfer/source_redis_read.c \

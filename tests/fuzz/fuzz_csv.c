@@ -102,10 +102,10 @@ LLVMFuzzerTestOneInput (const uint8_t *data, size_t size)
     if (size == 0)
         return 0;
     table_options_t options = s_options (data[0]);
-    text_input_t input = TEXT_INPUT_INIT;
+    text_input_t input = {};
     buf_t text = BUF_INIT;
     bool is_whole = !text_input_decode (&input, bytes_of (data + 1, size - 1), true, &text);
-    options.marked = text_input_is_marked (&input);
+    text_input_clear (&input);
     s_read_table (&options, buf_bytes (&text), is_whole);
     s_check_round_trip (buf_bytes (&text));
     buf_clear (&text);

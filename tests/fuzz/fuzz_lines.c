@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "cmd/transfer/input_entry.h"
-#include "cmd/transfer/input_settings.h"
 #include "cmd/zgrid/command_line/input_lines.h"
 #include "copied_entry.h"
 #include "fuzz.h"
@@ -50,32 +49,19 @@ s_read_json (uint8_t choice, bytes_t line)
 }
 
 static void
-s_read_pair (quotes_t quotes, bool is_marked, bytes_t line)
+s_read_pair (quotes_t quotes, bool tabs_in_values, bytes_t line)
 {
     input_entry_t entry = { .blank = false };
-    const char *error = input_entry_from_tsv (&entry, quotes, is_marked,
+    const char *error = input_entry_from_tsv (&entry, quotes, tabs_in_values,
                                               (zgrid_bytes_t) { line.data, line.size });
     assert (!error || *error);
-    if (!error && !entry.blank && quotes == QUOTES_KEEP && !is_marked) {
+    assert (error || entry.blank || quotes == QUOTES_KEEP
+            || !input_entry_tsv_ambiguity (quotes, tabs_in_values, line));
+    if (!error && !entry.blank && quotes == QUOTES_KEEP && tabs_in_values) {
         assert (bytes_equal (bytes_cut (&line, '\t'), bytes_of (entry.key.data, entry.key.size)));
         assert (bytes_equal (line, bytes_of (entry.value.data, entry.value.size)));
     }
     input_entry_clear (&entry);
-}
-
-static void
-s_detect_format (uint8_t choice, bytes_t text)
-{
-    static const char *const names[] = { "data", ".env", "app.yaml", "it's.json" };
-    const char *name = names[choice >> 4 & 3];
-    bool is_certain;
-    buf_t command = BUF_INIT;
-    const input_settings_t *settings = input_settings_detect (name, text, choice & 1, &is_certain);
-    if (settings)
-        input_settings_command (settings, name, &command);
-    assert (!settings || command.size > 0);
-    (void) input_entry_is_json (text);
-    buf_clear (&command);
 }
 
 int
@@ -86,18 +72,20 @@ LLVMFuzzerTestOneInput (const uint8_t *data, size_t size)
     uint8_t *file = malloc (size);
     assert (file);
     memcpy (file, data, size);
-    input_lines_t lines = { .file = fmemopen (file + 1, size - 1, "r") };
+    input_lines_t lines = { .file = fmemopen (file + 1, size - 1, "r"),
+                            .splits_at_cr = data[0] & 32,
+                            .allows_nul = !(data[0] & 64) };
     bool is_last;
     assert (lines.file);
     if (data[0] >= 0xf0)
-        lines_set_encoding (&lines, data[0] & 8 ? "UTF-8" : "UCS-2LE");
-    s_detect_format (data[0], lines_peek (&lines, size, &is_last));
+        lines.input.encoding = data[0] & 8 ? "UTF-8" : "UCS-2LE";
+    (void) input_entry_is_json (lines_peek (&lines, size, &is_last));
     while (lines_next (&lines)) {
         bytes_t line = text_input_unmark (bytes_of (lines.line, lines.size));
         if (line.size == 0)
             continue;
         s_read_json (data[0], line);
-        s_read_pair ((quotes_t) ((data[0] >> 2 & 3) % 3), text_input_is_marked (&lines.input), line);
+        s_read_pair ((quotes_t) ((data[0] >> 2 & 3) % 3), !(data[0] & 16), line);
     }
     fclose (lines.file);
     lines_clear (&lines);

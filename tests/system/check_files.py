@@ -18,7 +18,8 @@ import tempfile
 import time
 
 BUILD = os.environ.get("ZGRID_BUILD", ".")
-TABLE = "name\tAnna\ncity\tK\u00f6ln\n"
+PAIRS = "name\tAnna\ncity\tK\u00f6ln\n"
+TABLE = "key\tvalue\n" + PAIRS
 LINES = '{"key":"name","value":"Anna"}\n{"key":"city","value":"K\u00f6ln"}\n'
 CSV = "key,value\nname,Anna\ncity,K\u00f6ln\n"
 CLEAN = {b"name": b"Anna", b"city": "K\u00f6ln".encode()}
@@ -33,7 +34,9 @@ def windows(text):
 #  Files that say the same as the clean one
 SAME = [
     MARK + MARK + TABLE.encode(),
-    TABLE[:10].encode() + MARK + TABLE[10:].encode(),  # Two files put together
+    TABLE[:20].encode() + MARK + (TABLE[:10] + TABLE[20:]).encode(),  # Two files put together
+    TABLE.encode("utf-32"),
+    TABLE.replace("Anna\n", "Anna\r\n").encode(),
     b"\xff\xfe" + windows(TABLE).encode("utf-16-le"),
     b"\xfe\xff" + TABLE.encode("utf-16-be"),
     TABLE.encode() + b"\t\n  \n",
@@ -47,11 +50,9 @@ SAME = [
     windows("sep=\t\n" + TABLE).encode(),
     TABLE.replace("\n", "\t\t\r\n").encode(),    # Other rows have more columns
     TABLE.replace("\n", "\r\r\n").encode(),      # Converted twice
-    windows("Key\tValue\n" + TABLE).encode(),
-    windows("People\n\nKey\tValue\n" + TABLE).encode(),
-    ("Customer ID\tEmail\t\n" + TABLE.replace("\n", "\t\n")).encode(),
+    windows("Key\tValue\n" + PAIRS).encode(),
+    windows("People\n\nKey\tValue\n" + PAIRS).encode(),
     CSV.encode(),
-    CSV.partition("\n")[2].encode(),
     MARK + windows("sep=;\nPeople, all;\n;\n" + CSV.replace(",", ";")).encode() + b"\x1a",
     windows(CSV).encode("utf-16"),
     CSV.replace(",", ", ").replace("\n", "\r").encode(),
@@ -60,31 +61,40 @@ SAME = [
 ]
 #  What is refused: the file, and the line and cause that are told. What else is in it may be loaded
 TOLD = [
-    (TABLE.encode("utf-32"), 1, "UTF-32"),
-    (TABLE.encode("utf-16-le"), 1, "byte order mark"),
-    ("\u043a\u043b\u044e\u0447\t\u0434\u0432\u0430\n\u0442\u0440\u0438\t1\n".encode("utf-16-be"), 1, "byte order mark"),
-    (TABLE.encode("latin-1"), 2, "character encoding"),
-    (windows(TABLE).encode("latin-1"), 2, "character encoding"),
+    (TABLE.encode("latin-1"), 3, "character encoding"),
+    (windows(TABLE).encode("latin-1"), 3, "character encoding"),
     (LINES.encode("latin-1"), 2, "save the file as UTF-8"),
-    (windows("People\t\n" + TABLE).encode(), 1, "has no value"),
-    (TABLE.replace("\n", "\r").encode("mac_roman"), 1, "character encoding"),
-    (b'name\t"An\nna"\r\ncity\tx\r\n', 1, "line break"),
-    (b'name\t"An\nna"\ncity\tx\n', 1, "line break"),
-    (b"name\tAn\0na\r\n", 1, "NUL byte"),
-    (b"\tAnna\r\n", 1, "key before the tab"),
+    (TABLE.replace("\n", "\r").encode("mac_roman"), 3, "character encoding"),
+    (TABLE.encode("utf-16")[:-3], 3, "in the middle of a character"),
+    (b"key\tvalue\r\n\tAnna\r\n", 2, "key before the tab"),
     (CSV.encode("cp1252"), 3, "--encoding windows-1252"),
     (CSV.replace("Anna", "Anna, Eve").encode(), 2, "put quotes around"),
     (CSV.replace("Anna", '"Anna').encode(), 2, "no closing quote"),
     (CSV.replace("Anna", '"An\\"na"').encode(), 2, "text follows a closing quote"),
     (CSV.replace("name", "").encode(), 2, "key is empty"),
     ((CSV + "(2 rows)\n").encode(), 4, "only 1 of the table's 2 columns"),
-    (("People,\n" + CSV.partition("\n")[2]).encode(), 1, "has no value"),
     (b'{"key":"name","value":null}\n', 1, "value is null"),
     (b'{"key":["name"],"value":"Anna"}\n', 1, "key must be a string or a number"),
     (b'{"id":"name","value":"Anna"}\n', 1, "--key-column"),
     (b'[{"key":"name","value":"Anna"}]\n', 1, "one entry on each line"),
     (b'{"key":"name","value":"Anna"},\n{"key":"city","value":"x"}\n', 1, "without commas"),
-    (TABLE.encode() + b'{"key":"name","value":"Eve"}\n', 3, "--format jsonl"),
+    (TABLE.encode() + b'{"key":"name","value":"Eve"}\n', 4, "--format jsonl"),
+]
+#  Files of which nothing is loaded, with the line and the cause that are reported
+REJECTED = [
+    (TABLE.encode("utf-16-le"), 1, "byte order mark"),
+    (LINES.encode("utf-16-be"), 1, "byte order mark"),
+    ("\u043a\u043b\u044e\u0447\t\u0434\u0432\u0430\n\u0442\u0440\u0438\t1\n".encode("utf-16-be"), 1, "byte order mark"),
+    (TABLE.encode() + b"a\tb\0\n", 4, "NUL byte"),
+    (PAIRS.encode(), 1, "--header"),
+    (b"city,people\nRome,2748109\n", 1, "--header"),
+    (("People\t\n" + PAIRS).encode(), 2, "--header"),
+    (TABLE.encode() + b'a\t"b\nc"\n', 4, "line breaks"),
+    (TABLE.encode() + b'"a\nb"\tc\n', 4, "line breaks"),
+    (TABLE.encode() + b'a\t"b, c"\n', 4, "--quotes"),
+    (TABLE.encode() + b"a\tb\tc\n", 4, "--format tsv"),
+    (b"# Broker\nNAME=a\n", 1, "man zgrid"),
+    (b"HOSTS=a,b\nZONES=x,y\n", 1, "--header"),
 ]
 
 
@@ -143,60 +153,38 @@ def load(endpoint, data, *words, code=0):
     return entries(endpoint, name), done.stderr.decode()
 
 
+def check_rejected(endpoint):
+    for data, line, cause in REJECTED:
+        for variant in (data,) if b"\0" in data else (data, MARK + data.replace(b"\n", b"\r\n")):
+            found, said = load(endpoint, variant, code=2)
+            assert not found and "stdin:%d: " % line in said and cause in said and "nothing was loaded" in said, (variant, said)
+
+
 def check_headers(endpoint):
-    """A header is skipped with a message, and an unclear first row is never decided silently."""
-    found, said = load(endpoint, b"city\tpeople\nRome\t2,748,109\nParis\t2102650\n")
-    assert found.keys() == {b"Rome", b"Paris"} and "stdin:1: skipped the header row" in said, said
-    found, said = load(endpoint, b"red\tapple\nblue\tsky\nnone\t0\n")
-    assert len(found) == 3 and "stdin:1: treated as an entry" in said, said
-    found, said = load(endpoint, b"red,apple\nblue,sky\n", code=2)
-    assert not found and "--header yes" in said and "nothing was loaded" in said, said
-    for answer, count in ("yes", 1), ("no", 2):
-        found, said = load(endpoint, b"red,apple\nblue,sky\n", "--header", answer)
-        assert len(found) == count and len(said.splitlines()) == 1, said
+    """--header settles whether the first row is an entry."""
+    for data in b"red,apple\nblue,sky\n", b"red\tapple\nblue\tsky\n":
+        for answer, keys in ("yes", {b"blue"}), ("no", {b"red", b"blue"}):
+            found, said = load(endpoint, data, "--header", answer)
+            assert found.keys() == keys and len(said.splitlines()) == 1, said
+    assert load(endpoint, TABLE.encode("utf-16-le"), "--encoding", "UTF-16LE")[0] == CLEAN
 
 
-#  A configuration file's name and text, the exit status of loading it, and its entries after the conversion
-SETTINGS = [
-    ("app.json", '{"id": 9007199254740993, "debug": false, "proxy": null}', 6,
-     {"id": "9007199254740993", "debug": "false", "proxy": ""}),
-    ("Ann's $app.json", '{\n  "key": "K\u00f6ln",\n  "db": {"port": 1}\n}\n', 6, {"key": "K\u00f6ln", "db": '{"port": 1}'}),
-    (".env", "# Broker\nexport NAME=\"a b\" # note\n\nSECRET='$x#${y}'\nEMPTY=\nURL=http://h/?a=b\n", 6,
-     {"NAME": "a b", "SECRET": "$x#${y}", "EMPTY": "", "URL": "http://h/?a=b"}),
-    ("app.env", "PORTS=1,2\nSIZES=3,4\nA=5\n", 6, {"PORTS": "1,2", "SIZES": "3,4", "A": "5"}),
-    (".env.local", "HOSTS=a,b,c\nZONES=x,y,z\n", 2, {"HOSTS": "a,b,c", "ZONES": "x,y,z"}),
-    ("app.yaml", "---\ncountry: NO\nversion: 1.10 # note\nhosts:\n  - a\ntext: |\n  one\n  two\n", 2,
-     {"country": "NO", "version": "1.10", "hosts": '["a"]', "text": "one\ntwo\n"}),
-]
-
-
-def check_settings(endpoint: str) -> None:
-    """Nothing of a configuration file is stored, and the printed command converts it."""
-    with tempfile.TemporaryDirectory() as directory:
-        for (name, text, code, expected), piped in itertools.product(SETTINGS, (False, True)):
-            path, data = os.path.join(directory, name), MARK + windows(text).encode() if piped else text.encode()
-            with open(path, "wb") as file:
-                file.write(data)
-            done = tool(endpoint, "--map", "settings", "load", "-" if piped else path, data=data)
-            assert (done.returncode, entries(endpoint, "settings")) == (code, {}), (name, done)
-            converted = subprocess.run(done.stderr.splitlines()[1], shell=True, input=data if piped else b"", timeout=60,
-                                       env={"PATH": os.path.dirname(sys.executable)}, stdout=subprocess.PIPE, check=True)
-            found, _ = load(endpoint, converted.stdout)
-            assert found == {key.encode(): value.encode() for key, value in expected.items()}, (name, found)
-    for data, *words in ((b"ID=1,5\nID=2,6\n",), (b"a=1,5\nb=2,6\n",), (b"QQ==,5\nQUI=,6\n",), (b"A=1\t5\nB=2\t6\n",),
-                         (b"to: a,5\ncc: b,6\n",), (b"Report: May\nkey,value\na,5\nb,6\n",),
-                         (b"A=1,5\nB=2,6\n", "--format", "csv"), (b"A=1,5\nB=2,6\n", "--header", "no")):
-        assert sorted(load(endpoint, data, *words)[0].values()) == [b"5", b"6"], data
-    done = tool(endpoint, "--map", "ambiguous", "load", "-", data=b"A=1,5\nB=2,6\n")
-    assert done.returncode == 0 and b".env" in done.stderr, done
-    assert entries(endpoint, "ambiguous") == {b"A=1": b"5", b"B=2": b"6"}
+def check_recipe(endpoint: str) -> None:
+    """The manual's command converts a JSON object of settings."""
+    with open(os.path.join(os.environ.get("ZGRID_SOURCE", "."), "doc", "operations.md"), encoding="utf-8") as file:
+        program = re.findall(r"python3 -c '(.*?)' < settings.json", file.read(), re.S)[0]
+    settings = '{"id": 9007199254740993, "debug": false, "city": "K\u00f6ln", "db": {"port": 1}}'.encode()
+    assert not load(endpoint, settings, code=6)[0]
+    lines = subprocess.run([sys.executable, "-c", program], input=settings, stdout=subprocess.PIPE, timeout=60, check=True).stdout
+    assert load(endpoint, lines)[0] == {b"id": b"9007199254740993", b"debug": b"false", b"city": CLEAN[b"city"],
+                                        b"db": b'{"port": 1}'}
 
 
 def check_columns(endpoint):
     table = 'Stock list;;\nSKU;Name;Preis \u20ac\n007;"Chair; ""oak""\nlarge";1,50\n008;Lamp;1,50\n'.encode("cp1252")
     encoding = "--encoding", "windows-1252"
-    found, said = load(endpoint, table, *encoding, code=2)
-    assert not found and "--key-column" in said and '"SKU", "Name", "Preis \u20ac"' in said, said
+    found, said = load(endpoint, table, *encoding, "--key-column", "id", code=2)
+    assert not found and "there is no column" in said and '"SKU", "Name", "Preis \u20ac"' in said, said
     found, _ = load(endpoint, table, *encoding, "--key-column", "sku")
     assert json.loads(found[b"007"]) == {"SKU": "007", "Name": 'Chair; "oak"\nlarge', "Preis \u20ac": "1,50"}, found
     found, said = load(endpoint, table, *encoding, "--key-column", "3", "--value-column", "Name")
@@ -234,6 +222,19 @@ def check_csv_dump(endpoint):
 
 def json_lines(*lines):
     return "".join(json.dumps(line) + "\n" for line in lines).encode()
+
+
+def check_round_trip(endpoint):
+    """Each format of dump preserves every byte, and a value that looks like a table does not confuse the loader."""
+    samples = [form % bytes([byte]) for byte in range(256) for form in (b"%s", b"%sa", b"a%s")]
+    samples += [MARK, b"\xff\xfe", b"sep=;", b"key,value,ttl_ms,key64,value64"]
+    for wanted in {text: text for text in samples}, *({b"k": b"\na%sb" % separator * 200} for separator in (b"\t", b";", b"|")):
+        name = "source%d" % next(NUMBERS)
+        lines = json_lines(*({"key64": base64.b64encode(key).decode(), "value64": base64.b64encode(value).decode()}
+                             for key, value in wanted.items()))
+        assert tool(endpoint, "--map", name, "load", "-", data=lines).returncode == 0
+        for form in "jsonl", "csv":
+            assert load(endpoint, tool(endpoint, "--map", name, "dump", "--format", form).stdout)[0] == wanted, form
 
 
 def dumped(endpoint, name):
@@ -351,9 +352,10 @@ def check_unused_options(endpoint):
 
 def check_bytes(endpoint):
     """What a program has written is stored byte for byte, and so is every dump, however it was saved."""
-    assert tool(endpoint, "--map", "raw", "load", "-", data=b"a\t\x01\xff\0\nb\t\"x\" y\n").returncode == 0
-    assert entries(endpoint, "raw") == {b"a": b"\x01\xff\0", b"b": b'"x" y'}
-    assert tool(endpoint, "--map", "raw", "load", "-", "--quotes", "keep", data=b'c\t"K\xf6ln\n').returncode == 0
+    keep = "--map", "raw", "load", "-", "--header", "no", "--quotes", "keep"
+    assert tool(endpoint, *keep, data=b"a\t\x01\r\xff\0\t\nb\t\"x\" y\n").returncode == 0
+    assert entries(endpoint, "raw") == {b"a": b"\x01\r\xff\0\t", b"b": b'"x" y'}
+    assert tool(endpoint, *keep, data=b'c\t"K\xf6ln\n').returncode == 0
     assert tool(endpoint, "--map", "raw", "put", "d", "-", data=MARK + b"\r\n\t\"\r").returncode == 0
     before, dump = entries(endpoint, "raw"), tool(endpoint, "--map", "raw", "dump").stdout.decode()
     done = tool(endpoint, "put", "large", "-", data=b"x" * 70000000)
@@ -379,6 +381,8 @@ def check_messages(endpoint):
     with subprocess.Popen([BUILD + "/zgrid", "-s", endpoint, "subscribe", "news", "--count", "4"], stdout=subprocess.PIPE,
                           stderr=subprocess.PIPE) as heard:
         heard.stderr.readline()
+        done = tool(endpoint, "publish", "news", data="one\n".encode("utf-16-le"))
+        assert done.returncode and b"byte order mark" in done.stderr, done
         assert tool(endpoint, "publish", "news", data=MARK + windows("one\ntwo").encode()).returncode == 0
         assert tool(endpoint, "publish", "news", data=windows("K\u00f6ln\n").encode("utf-16")).returncode == 0
         with subprocess.Popen([BUILD + "/zgrid", "-s", endpoint, "publish", "news"], stdin=subprocess.PIPE,
@@ -394,10 +398,12 @@ def main():
         check_same(endpoint)
         check_told(endpoint)
         check_headers(endpoint)
-        check_settings(endpoint)
+        check_rejected(endpoint)
+        check_recipe(endpoint)
         check_columns(endpoint)
         check_json_values(endpoint)
         check_csv_dump(endpoint)
+        check_round_trip(endpoint)
         check_collections(endpoint)
         check_bad_collections(endpoint)
         check_default_ttl(endpoint)

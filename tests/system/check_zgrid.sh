@@ -277,7 +277,7 @@ is "a copy is as the first" "$(sed 's/"ttl_ms":[0-9]*/TTL/' "$folder/dumped")" \
     "$(sed 's/"ttl_ms":[0-9]*/TTL/' "$folder/again")"
 
 awk 'BEGIN { for (i = 0; i < 20000; i++) printf "key%d\tvalue %d\n", i, i }' > "$folder/many.tsv"
-run tool --map many load "$folder/many.tsv"
+run tool --map many load --header no "$folder/many.tsv"
 is "load of many lines: exit status" 0 "$code"
 does 0 "20000" --map many size
 does 0 "value 12345" --map many get key12345
@@ -309,7 +309,7 @@ is "wrong lines: summary" 1 \
 does 0 "2" --map wrong get last
 does 0 "2" --map wrong size
 printf '{tag}:1\tone\nno tab\n' > "$folder/tags.tsv"
-run tool --map tags load "$folder/tags.tsv"
+run tool --map tags load --header no "$folder/tags.tsv"
 is "a wrong line of text: exit status" 6 "$code"
 is "a wrong line of text" 1 "$(grep -c '/tags.tsv:2: no tab between key and value$' "$folder/err")"
 does 0 "one" --map tags get "{tag}:1"
@@ -323,7 +323,7 @@ table ()
 table | tr -d '\n' > "$folder/mac.txt"
 printf '"paris"\t2102650\n"roma"\t2748109\n\n' > "$folder/quoted.tsv"
 for name in windows.txt unicode.txt mac.txt quoted.tsv; do
-    run tool --map "$name" load "$folder/$name"
+    run tool --map "$name" load --header no "$folder/$name"
     is "$name: exit status" "0" "$code"
     is "$name: entries" "2 2102650 2748109" \
         "$(tool --map "$name" size) $(tool --map "$name" get paris) $(tool --map "$name" get roma)"
@@ -332,27 +332,26 @@ does 0 "2748110" --map windows.txt incr roma
 
 #  What may be meant in two ways is stored in neither
 printf 'k\t"a, b"\r\nl\t"a ""b"""\r\nm\t1\t2\r\nn\tZ\374rich\r\n' > "$folder/odd.txt"
-run tool --map odd load "$folder/odd.txt"
-is "an ambiguous table: exit status" 6 "$code"
-is "an ambiguous table: entries" 1 "$(tool --map odd size)"
-is "an ambiguous table: causes" 3 \
-    "$(grep -cE ':1: the value is quoted|:3: more than two|:4: unknown character encoding' "$folder/err")"
-does 0 'a "b"' --map odd get l
-run tool --map odd load --quotes remove "$folder/odd.txt"
+run tool --map odd load --header no "$folder/odd.txt"
+is "an ambiguous table: exit status" 2 "$code"
+is "an ambiguous table: entries" 0 "$(tool --map odd size)"
+is "an ambiguous table: cause" 1 "$(grep -c ':1: the value is quoted' "$folder/err")"
+run tool --map odd load --header no --quotes remove "$folder/odd.txt"
+is "a third column" 1 "$(grep -c ':3: more than two' "$folder/err")"
+run tool --map odd load --header no --quotes remove --format tsv "$folder/odd.txt"
+is "another encoding" 1 "$(grep -c ':4: unknown character encoding' "$folder/err")"
 does 0 "a, b" --map odd get k
-run tool --map odd load --quotes keep "$folder/odd.txt"
+does 0 'a "b"' --map odd get l
+run tool --map odd load --header no --quotes keep "$folder/odd.txt"
 does 0 '"a, b"' --map odd get k
-printf 'k\t1\nl\t2\r\n' > "$folder/mixed.tsv"
-run tool --map odd load "$folder/mixed.tsv"
-is "line ends of two kinds" 1 "$(grep -c ':2: mixed line endings' "$folder/err")"
 #  Bytes as a program writes them
 printf 'p\t"a, b"\nq\tx\ty\nr\t\377\n' > "$folder/plain.tsv"
-run tool --map plain load "$folder/plain.tsv"
+run tool --map plain load --header no --quotes keep "$folder/plain.tsv"
 is "a plain table: exit status" 0 "$code"
 does 0 '"a, b"' --map plain get p
 
 { printf 'k\t'; head -c 65537 /dev/zero | tr '\0' x; } > "$folder/large.tsv"
-run tool load "$folder/large.tsv"
+run tool load --header no "$folder/large.tsv"
 is "a value past the limit: exit status" 5 "$code"
 is "a value past the limit: line" 1 "$(grep -c '/large.tsv:1: ' "$folder/err")"
 does 2 "" load "$folder/nowhere"

@@ -192,13 +192,11 @@ s_print_page (void *arg, const copy_entry_t *page, const char *unsupported)
     if (unsupported)
         s_warn (self, page->key, "was left out", unsupported);
     if (last && page->changed)
-        s_warn (
-            self, page->key, "may have missing or repeated elements",
-            "it was written during the dump; upgrade the cluster, stop its writers, or use `zgrid backup`");
+        s_warn (self, page->key, "may have missing or repeated elements",
+                "it was written during the dump; stop its writers, or use `zgrid backup`");
     if (!page->present && !page->continued)
         return true;
     self->part = !page->present ? 0 : page->continued ? self->part + 1 : page->more;
-    //  The field is optional because the loader of release 0.3 rejects lines with unknown fields.
     bool marks = page->is_queue && s_options.mark_queues;
     self->has_unmarked_queues |= page->is_queue && !marks;
     if (s_options.format == FORMAT_RESP) {
@@ -325,8 +323,7 @@ COMMAND (dump, HELP_MAPS + 5, 0, 0, "[--format jsonl|csv|resp] [--mark-queues]",
          "Export a map as JSON Lines, CSV or Redis commands", .uses_map = true, .skips_kept = true,
          .is_long = true, .examples = "--map users dump > users.jsonl",
          OPTIONS (CHOICE ("format", "jsonl|csv|resp", s_options.format, "Output format"),
-                  FLAG ("mark-queues", s_options.mark_queues,
-                        "Record which lists are queues; release 0.3 cannot load such lines")))
+                  FLAG ("mark-queues", s_options.mark_queues, "Record which lists are native queues")))
 {
     if (s_options.format == FORMAT_RESP && s_options.mark_queues)
         return tool_complain (tool,

@@ -1,6 +1,7 @@
 //  input_csv: turns a row of a CSV file into an entry.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/text/text.h"
+#include "base/text/text_input.h"
 #include "base/text/utf8.h"
 #include "input_entry.h"
 
@@ -23,7 +24,7 @@ s_check_row (const input_table_t *table)
     for (size_t column = 0; column < width; column++) {
         bytes_t cell = csv_cell (row, column);
         if (!utf8_is_text (cell))
-            return utf8_is_valid (cell) ? INPUT_NUL_BYTE : INPUT_UNKNOWN_ENCODING;
+            return utf8_is_valid (cell) ? TEXT_INPUT_NUL : INPUT_UNKNOWN_ENCODING;
     }
     return NULL;
 }

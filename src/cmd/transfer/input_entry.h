@@ -16,7 +16,6 @@ typedef enum {
 
 #define INPUT_UNKNOWN_ENCODING                                                                               \
     "unknown character encoding; save the file as UTF-8, or name its encoding, as in --encoding windows-1252"
-#define INPUT_NUL_BYTE "found a NUL byte; the file is corrupt or is not text"
 
 typedef struct {
     zgrid_bytes_t key, value;
@@ -46,13 +45,17 @@ bool
     input_entry_is_json (bytes_t text);
 
 //  Each parser fills in an entry that is all zeros. It returns NULL, or an error that is valid until the next
-//  call. Clear the entry in both cases. For `marked`, see text_input_is_marked.
+//  call. Clear the entry in both cases.
 const char *
     input_entry_from_json (input_entry_t *self, const table_options_t *options, bytes_t line);
 const char *
-    input_entry_from_tsv (input_entry_t *self, quotes_t quotes, bool marked, zgrid_bytes_t line);
+    input_entry_from_tsv (input_entry_t *self, quotes_t quotes, bool tabs_in_values, zgrid_bytes_t line);
 const char *
     input_entry_from_row (input_entry_t *self, input_table_t *table);
+
+//  Returns an error if only the user can say what a tab-separated line means, and otherwise nullptr.
+const char *
+    input_entry_tsv_ambiguity (quotes_t quotes, bool tabs_in_values, bytes_t line);
 
 //  Reads the fields of a collection from `json`, and adds their number to *fields. Returns NULL or an error.
 const char *

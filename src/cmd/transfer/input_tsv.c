@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text/text_input.h"
 #include "base/text/utf8.h"
 #include "input_entry.h"
 
@@ -53,70 +54,80 @@ s_is_open (zgrid_bytes_t cell)
     return marks % 2 && *text == '"';
 }
 
-//  True if the text seems to be in a code page other than UTF-8, rather than binary data.
+//  Splits a line at its first tab. Returns false if it has none.
 static bool
-s_is_code_page (zgrid_bytes_t cell)
+s_split (input_entry_t *self, bool tabs_in_values, zgrid_bytes_t line)
 {
-    const uint8_t *bytes = cell.data;
-    for (size_t at = 0; at < cell.size; at++)
-        if ((bytes[at] < 0x20 && bytes[at] != '\t' && bytes[at] != '\r') || bytes[at] == 0x7f)
-            return false;
-    return cell.size > 1 && !utf8_is_valid (bytes_of (cell.data, cell.size));
+    const char *text = line.data, *tab = line.size ? memchr (text, '\t', line.size) : nullptr;
+    if (!tab)
+        return false;
+    self->key = (zgrid_bytes_t) { text, (size_t) (tab - text) };
+    self->value = (zgrid_bytes_t) { tab + 1, line.size - self->key.size - 1 };
+    while (!tabs_in_values && self->value.size && tab[self->value.size] == '\t') // Empty further columns
+        self->value.size--;
+    return true;
 }
 
-//  In a table saved by a spreadsheet, "Rome, Italy" may be a quoted cell, or a value with quotation marks:
-//  the user must choose.
+//  A spreadsheet may have quoted "Rome, Italy", or the quotes may be part of the value. A quoted key or a
+//  doubled quote settles that. Sets *is_quoted if the value's quotes must be removed.
 static const char *
-s_read_quotes (input_entry_t *self, quotes_t quotes, bool marked)
+s_check_value (const input_entry_t *self, quotes_t quotes, bool tabs_in_values, bool *is_quoted)
 {
-    const char *value = self->value.data;
-    bool doubled[2], key = s_is_quoted (self->key, &doubled[0]),
-                     whole = s_is_quoted (self->value, &doubled[1]);
-    if (quotes == QUOTES_KEEP)
-        return NULL;
-    bool strict = marked || quotes == QUOTES_REMOVE || s_is_open (self->value);
-    if (strict && !whole && self->value.size && value[0] == '"')
-        return "the value has no closing quote; use --format csv if cells contain line breaks, or --quotes "
-               "keep if the quote is part of the value";
-    bool sure = quotes == QUOTES_REMOVE || key || doubled[1];
-    if (strict && whole && !sure)
+    bool doubled, has_quoted_key = s_is_quoted (self->key, &doubled);
+    *is_quoted = quotes != QUOTES_KEEP && s_is_quoted (self->value, &doubled);
+    if (*is_quoted && quotes == QUOTES_AUTO && !has_quoted_key && !doubled)
         return "the value is quoted; use --quotes remove if a spreadsheet added the quotes, or --quotes "
                "keep if they are part of the value";
-    if (strict && !whole && self->value.size && memchr (value, '\t', self->value.size))
-        return "more than two columns; choose two with --key-column and --value-column";
-    if ((key && !s_unquote (&self->key, &self->own_key))
-        || (whole && sure && !s_unquote (&self->value, &self->own_value)))
-        return "out of memory";
-    return NULL;
+    if (quotes != QUOTES_KEEP && (s_is_open (self->key) || s_is_open (self->value)))
+        return "a cell has no closing quote; use --format csv if cells contain line breaks, or --quotes keep "
+               "if the quote is part of the cell";
+    if (*is_quoted || self->value.size == 0)
+        return nullptr;
+    if (!tabs_in_values && memchr (self->value.data, '\t', self->value.size))
+        return "more than two columns; choose two with --key-column and --value-column, or use --format tsv "
+               "if the further tabs are part of the value";
+    return nullptr;
 }
 
 const char *
-input_entry_from_tsv (input_entry_t *self, quotes_t quotes, bool marked, zgrid_bytes_t line)
+input_entry_tsv_ambiguity (quotes_t quotes, bool tabs_in_values, bytes_t line)
 {
-    const char *text = line.data, *tab = memchr (text, '\t', line.size);
+    input_entry_t entry = { .key = { line.data, line.size } }; // A line without a tab has only a key
+    bool is_quoted;
+    s_split (&entry, tabs_in_values, entry.key);
+    return s_check_value (&entry, quotes, tabs_in_values, &is_quoted);
+}
+
+const char *
+input_entry_from_tsv (input_entry_t *self, quotes_t quotes, bool tabs_in_values, zgrid_bytes_t line)
+{
+    const char *text = line.data;
     size_t blank = 0;
     while (blank < line.size && (text[blank] == '\t' || text[blank] == ' '))
         blank++;
     self->blank = blank == line.size;
     if (self->blank)
         return NULL;
-    if (!tab)
+    if (!s_split (self, tabs_in_values, line))
         return input_entry_is_json (bytes_of (line.data, line.size))
                    ? "found JSON in a tab-separated file; use --format jsonl to load JSON"
                : memchr (text, ',', line.size) || memchr (text, ';', line.size)
                    ? "no tab between key and value; use --format csv for a CSV file"
                    : "no tab between key and value";
-    self->key = (zgrid_bytes_t) { text, (size_t) (tab - text) };
-    self->value = (zgrid_bytes_t) { tab + 1, line.size - self->key.size - 1 };
-    while (marked && self->value.size && tab[self->value.size] == '\t') // Empty cells of further columns
-        self->value.size--;
-    if (marked && !utf8_is_valid (bytes_of (line.data, line.size)))
-        return INPUT_UNKNOWN_ENCODING;
-    if (quotes != QUOTES_KEEP && (s_is_code_page (self->key) || s_is_code_page (self->value)))
+    if (quotes == QUOTES_KEEP)
+        return nullptr;
+    if (!utf8_is_valid (bytes_of (text, line.size)))
         return INPUT_UNKNOWN_ENCODING ", or use --quotes keep to store the bytes unchanged";
-    if (marked && memchr (text, 0, line.size))
-        return INPUT_NUL_BYTE;
-    if (marked && self->key.size == 0)
+    if (memchr (text, 0, line.size))
+        return TEXT_INPUT_NUL ", or use --quotes keep to store the bytes unchanged";
+    if (self->key.size == 0)
         return "the key before the tab is empty";
-    return s_read_quotes (self, quotes, marked);
+    bool is_quoted, doubled;
+    const char *error = s_check_value (self, quotes, tabs_in_values, &is_quoted);
+    if (error)
+        return error;
+    if ((s_is_quoted (self->key, &doubled) && !s_unquote (&self->key, &self->own_key))
+        || (is_quoted && !s_unquote (&self->value, &self->own_value)))
+        return "out of memory";
+    return nullptr;
 }

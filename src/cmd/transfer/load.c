@@ -15,10 +15,8 @@
 #include "cmd/zgrid/terminal/progress.h"
 #include "host/clocks.h"
 #include "input_entry.h"
-#include "input_settings.h"
 #include "target.h"
 
-#define BINARY_CONTROLS_MIN 16
 #define SHOWN_MAX 20              // Most errors that are printed one by one
 #define SAMPLE_BYTES (256u << 10) // The format and the layout are detected in this much text
 #define TRACKED_KEYS (1u << 20)   // Duplicates are detected among this many keys of a table
@@ -38,11 +36,10 @@ typedef struct {
     uint64_t loaded, wrong, refused;
     table_options_t options;
     input_table_t table;
-    uint64_t line;                                 // The line on which the current entry starts
-    bool begun;                                    // There was a line that is not blank
-    bool noted_padding, noted_header, noted_total; // These notes are printed only once
-    hash_table_t key_hashes;                       // Of the keys seen so far
-    hash_link_t *key_links;                        // The items of that table, with room for TRACKED_KEYS
+    uint64_t line;                    // The line on which the current entry starts
+    bool noted_padding, noted_header; // These notes are printed only once
+    hash_table_t key_hashes;          // Of the keys seen so far
+    hash_link_t *key_links;           // The items of that table, with room for TRACKED_KEYS
     uint64_t duplicates, first_duplicate;
     int first_status; // Of the first refused record
     bool stopped;     // No server answers: stop
@@ -227,7 +224,6 @@ s_accept (load_t *self, input_entry_t *entry, const char *error)
         s_end_pending (self);
         s_store (self, entry);
     }
-    self->begun |= error || !entry->blank;
     input_entry_clear (entry);
 }
 
@@ -247,15 +243,22 @@ s_track_key (load_t *self, bytes_t key)
         self->first_duplicate = self->line;
 }
 
-//  A spreadsheet pads a title with empty cells, which makes it look like an entry with an empty value.
-static const char *
-s_check_first_entry (const load_t *self, const input_entry_t *entry)
+static void
+s_note_padding (load_t *self, bytes_t key)
 {
-    bool suspect = !self->begun && !entry->blank && entry->value.size == 0 && !self->table.layout.has_header
-                   && self->options.header == TABLE_HEADER_AUTO && !self->options.keep_quotes;
-    return suspect ? "the first row has no value; delete it if it is a title, or use --header no if it is an "
-                     "entry"
-                   : NULL;
+    if (self->noted_padding || text_trim (key).size == key.size)
+        return;
+    s_note (self, self->line, "this key starts or ends with white space, which is stored as part of it");
+    self->noted_padding = true;
+}
+
+//  Concatenated files repeat their header.
+static void
+s_skip_repeated_header (load_t *self, input_entry_t *entry)
+{
+    if (!self->noted_header)
+        s_note (self, self->line, "skipped a repetition of the header row");
+    self->noted_header = entry->blank = true;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -272,11 +275,18 @@ s_parse_line (load_t *self, input_entry_t *entry)
         return NULL;
     if (self->format == FORMAT_JSONL)
         return input_entry_from_json (entry, &self->options, text);
-    if (self->lines.odd_end)
-        return "mixed line endings (CR LF and LF); save the file with one kind";
-    const char *error = input_entry_from_tsv (entry, s_options.quotes, self->options.marked,
+    const table_layout_t *layout = &self->table.layout;
+    const char *error = input_entry_from_tsv (entry, s_options.quotes, self->options.tabs_in_values,
                                               (zgrid_bytes_t) { text.data, text.size });
-    return error || !self->options.marked ? error : s_check_first_entry (self, entry);
+    if (error || entry->blank)
+        return error;
+    bytes_t key = bytes_of (entry->key.data, entry->key.size);
+    if (layout->has_header && bytes_equal (key, csv_cell (&layout->first, 0))
+        && bytes_equal (bytes_of (entry->value.data, entry->value.size), csv_cell (&layout->first, 1)))
+        s_skip_repeated_header (self, entry);
+    else if (!self->options.keep_quotes)
+        s_note_padding (self, key);
+    return NULL;
 }
 
 static void
@@ -318,16 +328,6 @@ s_next_row (load_t *self)
     return false;
 }
 
-static bool
-s_is_total (bytes_t key)
-{
-    static const char *const words[] = { "total", "total:", "totals", "grand total", "subtotal", "sum" };
-    for (size_t at = 0; at < sizeof words / sizeof *words; at++)
-        if (text_same (key, bytes_str (words[at])))
-            return true;
-    return false;
-}
-
 static const char *
 s_parse_row (load_t *self, input_entry_t *entry)
 {
@@ -335,25 +335,17 @@ s_parse_row (load_t *self, input_entry_t *entry)
     if (table->layout.has_header && csv_width (&table->row) == table->layout.width
         && bytes_equal (buf_bytes (&table->row.text), buf_bytes (&table->layout.first.text))
         && bytes_equal (csv_cell (&table->row, 0), csv_cell (&table->layout.first, 0))) {
-        if (!self->noted_header)
-            s_note (self, self->line, "skipped a repetition of the header row");
-        self->noted_header = entry->blank = true;
+        s_skip_repeated_header (self, entry);
         return NULL;
     }
     const char *error = input_entry_from_row (entry, &self->table);
     if (error || entry->blank)
         return error;
     bytes_t key = bytes_of (entry->key.data, entry->key.size);
-    if (!self->noted_padding && !table->columns.escaped && text_trim (key).size < key.size) {
-        s_note (self, self->line, "this key starts or ends with white space, which is stored as part of it");
-        self->noted_padding = true;
-    }
-    if (!table->columns.escaped && !self->noted_total && s_is_total (text_trim (key))) {
-        s_note (self, self->line, "treated as an entry; if it is a row of totals, delete its key");
-        self->noted_total = true;
-    }
+    if (!table->columns.escaped)
+        s_note_padding (self, key);
     s_track_key (self, key);
-    return s_check_first_entry (self, entry);
+    return NULL;
 }
 
 static void
@@ -376,34 +368,13 @@ s_refuse_file (const load_t *self, uint64_t line, bytes_t why)
 }
 
 static void
-s_note_header (const load_t *self)
-{
-    const table_layout_t *layout = &self->table.layout;
-    const table_columns_t *columns = &self->table.columns;
-    size_t key = layout->pairs ? 0 : columns->key == TABLE_NONE ? columns->key64 : columns->key;
-    buf_t name = BUF_INIT;
-    text_quote (&name, csv_cell (&layout->first, key));
-    s_note (self, layout->first_line,
-            "skipped the header row (--header no loads it); the keys are in column %.*s", (int) name.size,
-            name.size ? (const char *) name.data : "");
-    buf_clear (&name);
-}
-
-static void
 s_note_layout (const load_t *self)
 {
     const table_layout_t *layout = &self->table.layout;
     const table_columns_t *columns = &self->table.columns;
     uint64_t line = layout->first_line;
-    bool guessed = self->options.header == TABLE_HEADER_AUTO && !columns->escaped
-                   && csv_count (&layout->first);
     if (layout->title_line)
         s_note (self, layout->title_line, "skipped the title above the header row on line %" PRIu64, line);
-    if (guessed && layout->has_header)
-        s_note_header (self);
-    else if (guessed && (layout->doubtful || !layout->pairs))
-        s_note (self, line,
-                "treated as an entry; if it is a header row, delete its key and use --header yes");
     if (layout->pairs && layout->has_header && layout->width > 2)
         s_note (
             self, line,
@@ -419,6 +390,29 @@ s_note_layout (const load_t *self)
                 columns->ignored, columns->ignored == 1 ? "" : "s");
 }
 
+//  Returns false if a tab-separated line in the sample can be read in two ways.
+static bool
+s_examine_pairs (const load_t *self, bytes_t text, bool last)
+{
+    const table_layout_t *layout = &self->table.layout;
+    text = bytes_after (text, layout->skip_bytes);
+    for (uint64_t number = layout->skip_lines + 1; text.size; number++) {
+        size_t size = 0;
+        while (size < text.size && text.data[size] != '\n' && text.data[size] != '\r')
+            size++;
+        if (size == text.size && !last)
+            break;
+        const char *error = input_entry_tsv_ambiguity (s_options.quotes, self->options.tabs_in_values,
+                                                       text_input_unmark (bytes_of (text.data, size)));
+        if (error)
+            return s_refuse_file (self, number, bytes_str (error));
+        text = bytes_after (text, size);
+        if (!bytes_strip_prefix (&text, "\r\r\n") && !bytes_strip_prefix (&text, "\r\n") && text.size)
+            text = bytes_after (text, 1);
+    }
+    return true;
+}
+
 static bool
 s_examine_table (load_t *self, bytes_t text, bool last)
 {
@@ -432,20 +426,11 @@ s_examine_table (load_t *self, bytes_t text, bool last)
                 || table_columns_select (&self->table.columns, layout, &self->options, &why)
                 || s_refuse_file (self, layout->first_line, buf_bytes (&why));
     buf_clear (&why);
+    good = good && (!layout->pairs || s_examine_pairs (self, text, last));
     if (good)
         s_note_layout (self);
     lines_skip (&self->lines, layout->skip_bytes, layout->skip_lines);
     return good;
-}
-
-//  A value may contain a few control characters, but binary formats are full of them.
-static bool
-s_is_binary (bytes_t text)
-{
-    size_t controls = 0;
-    for (const uint8_t *at = text.data; at < text.data + text.size; at++)
-        controls += *at < ' ' && *at != '\t' && *at != '\n' && *at != '\r';
-    return controls >= BINARY_CONTROLS_MIN && controls > text.size / 16 && memchr (text.data, 0, text.size);
 }
 
 static bool
@@ -468,43 +453,21 @@ s_explain_binary_file (bytes_t text)
         return "this is a workbook or a ZIP archive; save the sheet as CSV";
     if (memcmp (text.data, "\x1f\x8b\x08", 3) == 0)
         return "this file is compressed; unpack it with gunzip";
-    return s_is_binary (text)
-               ? "this is not a text file; if it does hold entries, name its --format or --encoding"
-               : NULL;
+    return NULL;
 }
 
-static void
-s_print_conversion (const load_t *self, const input_settings_t *settings)
-{
-    buf_t command = BUF_INIT;
-    input_settings_command (settings, self->lines.file == stdin ? NULL : self->file, &command);
-    if (command.size && self->tool->json)
-        tool_warn (self->tool, "%.*s", (int) command.size, (const char *) command.data);
-    else if (command.size)
-        terminal_printf (stderr, "    %.*s\n", (int) command.size, (const char *) command.data);
-    buf_clear (&command);
-}
-
-//  Explains how to convert a configuration file. Scripts see the same result as for any other text that holds
-//  no entries: a usage error (false) if it is an unclear table, and otherwise a count of invalid lines.
+//  Returns false if the sample has a NUL byte.
 static bool
-s_refuse_settings (load_t *self, const input_settings_t *settings, bytes_t text, bool last)
+s_examine_text (const load_t *self, bytes_t text)
 {
-    table_layout_t *layout = &self->table.layout;
-    buf_t why = BUF_INIT;
-    bool has_lines = input_entry_is_json (text)
-                     || (!table_layout_detect (layout, &self->options, text, last)
-                         && (layout->pairs || csv_count (&layout->first) == 0
-                             || table_columns_select (&self->table.columns, layout, &self->options, &why)));
-    if (has_lines)
-        s_report (self, 1, ZGRID_MALFORMED, settings->advice);
-    else
-        s_refuse_file (self, 1, bytes_str (settings->advice));
-    s_print_conversion (self, settings);
-    buf_clear (&why);
-    while (has_lines && lines_next (&self->lines))
-        self->wrong += text_trim (bytes_of (self->lines.line, self->lines.size)).size > 0;
-    return has_lines;
+    const uint8_t *nul = text.size ? memchr (text.data, 0, text.size) : nullptr;
+    if (!nul)
+        return true;
+    uint64_t line = 1;
+    for (const uint8_t *at = text.data; at < nul; at++)
+        line += *at == '\n';
+    return s_refuse_file (self, line,
+                          bytes_str (TEXT_INPUT_NUL ", or name its encoding, as in --encoding UTF-16LE"));
 }
 
 //  Detects the format and skips everything above the entries. Returns false if the user has to decide.
@@ -514,21 +477,10 @@ s_examine (load_t *self)
     const tool_t *tool = self->tool;
     bool last;
     bytes_t text = lines_peek (&self->lines, SAMPLE_BYTES, &last);
-    self->options.marked = text_input_is_marked (&self->lines.input);
     if (self->format == FORMAT_AUTO && s_explain_binary_file (text))
         return s_refuse_file (self, 1, bytes_str (s_explain_binary_file (text)));
-    if (self->format == FORMAT_AUTO && !s_options.separator && !s_options.key_column
-        && !s_options.value_column) {
-        bool expects_table = self->options.header != TABLE_HEADER_AUTO, is_certain;
-        const input_settings_t *settings = input_settings_detect (self->file, text, expects_table,
-                                                                  &is_certain);
-        if (settings && is_certain)
-            return s_refuse_settings (self, settings, text, last);
-        if (settings) { // Earlier releases load such a table, so scripts may rely on it.
-            tool_warn (self->tool, "reading the input as CSV, but %s", settings->advice);
-            s_print_conversion (self, settings);
-        }
-    }
+    if (!self->options.keep_quotes && !s_examine_text (self, text))
+        return false;
     if (self->format == FORMAT_AUTO && !s_options.separator && input_entry_is_json (text))
         self->format = FORMAT_JSONL;
     if (self->format != FORMAT_JSONL)
@@ -612,7 +564,11 @@ s_parse_options (load_t *self)
         .value_column = s_options.value_column,
         .csv = s_options.format == FORMAT_CSV || (separator && s_options.format != FORMAT_TSV),
         .keep_quotes = s_options.quotes == QUOTES_KEEP,
+        .tabs_in_values = s_options.quotes == QUOTES_KEEP || s_options.format == FORMAT_TSV,
     };
+    self->lines.input.encoding = s_options.encoding;
+    self->lines.splits_at_cr = !self->options.keep_quotes;
+    self->lines.allows_nul = true; // The parsers report it, so that the lines after it are still loaded
     if (separator || s_options.format == FORMAT_TSV)
         self->options.separator = *(separator ? separator : "\t");
     if (self->options.header == TABLE_HEADER_AUTO && strcmp (header, "auto") != 0)
@@ -621,7 +577,7 @@ s_parse_options (load_t *self)
         tool_complain (tool, "--separator must be one ASCII character other than a quote, or the word tab");
     else if (s_options.format == FORMAT_TSV && self->options.separator != '\t')
         tool_complain (tool, "--format tsv is separated by tabs; use --format csv with --separator");
-    else if (s_options.encoding && !lines_set_encoding (&self->lines, s_options.encoding))
+    else if (s_options.encoding && !text_input_knows (s_options.encoding))
         tool_complain (tool, "unknown encoding %s; `iconv --list` prints the known ones", s_options.encoding);
     else
         return true;
@@ -640,7 +596,7 @@ COMMAND (load, HELP_MAPS + 4, 1, 1,
                   STRING ("value-column", "COLUMN", s_options.value_column,
                           "The same for the value; * stores the whole row as JSON"),
                   STRING ("header", "auto|yes|no", s_options.header,
-                          "Whether the table has a row of column names"),
+                          "Whether the first row names the columns"),
                   STRING ("separator", "CHARACTER", s_options.separator,
                           "Character between the cells of a CSV file, or the word tab"),
                   STRING ("encoding", "ENCODING", s_options.encoding,

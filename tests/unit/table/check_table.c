@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "lib/test.h"
+#include "base/text/text.h"
 #include "cmd/transfer/table/table_columns.h"
 
 static const csv_dialect_t s_commas = { .separator = ',', .quotes = true };
@@ -59,29 +60,26 @@ TEST (the_separator_and_the_rows_above_the_data_are_found)
 {
     static const struct {
         const char *text;
+        table_header_t header;
         char separator;
         unsigned skipped;
     } cases[] = {
-        { "Planet,Moons\nMars,2\n", ',', 1 },
-        { "Mars,2\nEarth,1\n", ',', 0 },
-        { "port,80\nhost,web\ntype,user\nmode,fast\n", ',', 0 },
-        { "Exported,2024-03-01\nkey,value\na,b\n", ',', 2 },
-        { "Sorte;Kosten\nApfel;1,5\nBirne;2,5\n", ';', 1 },
-        { "sep=|\nid|name\n1|a,b\n", '|', 2 },
-        { "Sales report, March\nsku,price\nA1,3\n", ',', 2 },
-        { "Stock,,\nExported,2024-03-01,\n,,\nLot,Bin,Weight\n7,A1,3\n8,A2,4\n", ',', 4 },
-        { "\"Two\nlines\"\nkey,value\na,b\n", ',', 3 },
-        { "a1,\"x\ty\"\na2,z\n", ',', 0 },
-        { "Country,2023,Notes,Region\nPeru,1,x,South\n", ',', 1 },
-        { "Customer ID\tEmail\n1\ta@example.org\n", '\t', 1 },
-        { "Fruit\tHue\napple\tred\nlime\tgreen\n", '\t', 1 },
-        { "greeting\thello, you\ncount\t41\nother\t7\n", '\t', 0 },
-        { "name\tAnna\nage\t30\nzip\t123\n", '\t', 0 },
-        { "key\tvalue\n", '\t', 0 },
+        { "Planet,Moons\nMars,2\n", TABLE_HEADER_YES, ',', 1 },
+        { "Mars,2\nEarth,1\n", TABLE_HEADER_NO, ',', 0 },
+        { "key,value\na,b\n", TABLE_HEADER_NO, ',', 0 },
+        { "Sorte;Kosten\nApfel;1,5\nBirne;2,5\n", TABLE_HEADER_YES, ';', 1 },
+        { "sep=|\nid|name\n1|a,b\n", TABLE_HEADER_YES, '|', 2 },
+        { "Sales\nsku,price\nA1,3\n", TABLE_HEADER_YES, ',', 2 },
+        { "Stock,,\n,,\nLot,Bin,Weight\n7,A1,3\n", TABLE_HEADER_YES, ',', 3 },
+        { "\"Two\nlines\"\nkey,value\na,b\n", TABLE_HEADER_AUTO, ',', 3 },
+        { "a1,\"x\ty\"\na2,\"z\t\"\n", TABLE_HEADER_NO, ',', 0 },
+        { "greeting\thello, you\nno tab, here\n", TABLE_HEADER_NO, '\t', 0 },
+        { "key\tvalue\n", TABLE_HEADER_AUTO, '\t', 1 },
+        { TABLE_DUMP_HEADER "\r\nk,\"\na\tb\nc\td\ne\tf\n\",,,\r\n", TABLE_HEADER_AUTO, ',', 1 },
     };
     for (size_t at = 0; at < sizeof cases / sizeof *cases; at++) {
         table_layout_t layout;
-        const char *error = table_layout_detect (&layout, &(table_options_t) { .csv = false },
+        const char *error = table_layout_detect (&layout, &(table_options_t) { .header = cases[at].header },
                                                  bytes_str (cases[at].text), true);
         ck_assert_msg (!error && layout.dialect.separator == cases[at].separator
                            && layout.skip_lines == cases[at].skipped,
@@ -91,11 +89,39 @@ TEST (the_separator_and_the_rows_above_the_data_are_found)
     }
 }
 
-//  Describes the chosen columns as "KEY VALUE", counting from 1, or else returns the error.
+TEST (an_ambiguous_layout_is_rejected_with_the_option_that_settles_it)
+{
+    static const struct {
+        const char *text;
+        table_header_t header;
+        const char *option;
+    } cases[] = {
+        { "Planet,Moons\nMars,2\n", TABLE_HEADER_AUTO, "--header" },
+        { "Country\t2023\nPeru\t1\n", TABLE_HEADER_AUTO, "--header" },
+        { "ann\t1\n", TABLE_HEADER_AUTO, "--header" },
+        { "Exported,2024-03-01\nkey,value\na,b\n", TABLE_HEADER_AUTO, "--key-column" },
+        { "name,\nann,1\nbob,2\n", TABLE_HEADER_YES, "--key-column" },
+        { "a;1,5\nb;2,5\n", TABLE_HEADER_NO, "--separator" },
+        { "A=1\nB=2\n", TABLE_HEADER_NO, "--separator" },
+    };
+    for (size_t at = 0; at < sizeof cases / sizeof *cases; at++) {
+        table_layout_t layout;
+        const char *error = table_layout_detect (&layout, &(table_options_t) { .header = cases[at].header },
+                                                 bytes_str (cases[at].text), true);
+        ck_assert_msg (error && strstr (error, cases[at].option), "%s: %s", cases[at].text,
+                       error ? error : "accepted");
+        table_layout_clear (&layout);
+    }
+}
+
+//  Describes the chosen columns as "KEY VALUE", counting from 1, or else returns the error. A table
+//  that starts with a digit has no header.
 static void
 s_choose (const char *text, const char *key, const char *value, char result[400])
 {
-    const table_options_t options = { .key_column = key, .value_column = value };
+    const table_options_t options = { .key_column = key,
+                                      .value_column = value,
+                                      .header = text_is_digit (*text) ? TABLE_HEADER_NO : TABLE_HEADER_YES };
     table_layout_t layout;
     table_columns_t columns;
     buf_t why = BUF_INIT;
@@ -129,9 +155,6 @@ TEST (columns_are_chosen_or_the_user_is_asked)
         { "id,,2\n1,a,b\n", "id", NULL, "column 2 has no name" },
         { "id,,3\n1,a,b\n", "id", NULL, "1 JSON" },
         { "id,a\xc3,\xa9z\n1,a,b\n", "id", NULL, "the name of column 2 is not text" },
-        { "a;1,5\nb;2,5\n", NULL, NULL, "--separator" },
-        { "red,apple\nblue,sky\n", NULL, NULL, "--header" },
-        { "Details,Values\nPlanet,Moons\nMars,2\nEarth,1\n", NULL, NULL, "both this row and the next" },
         { "Details,Values\nPlanet,Moons\nMars,2\nEarth,1\n", "Planet", NULL, "1 2" },
     };
     for (size_t at = 0; at < sizeof cases / sizeof *cases; at++) {

@@ -21,7 +21,7 @@ static void
 s_list_columns (const table_layout_t *layout, buf_t *error)
 {
     if (!layout->has_header) {
-        text_printf (error, " (no header was found, so the columns are numbered 1 to %zu)", layout->width);
+        text_printf (error, " (without a header, the columns are numbered 1 to %zu)", layout->width);
         return;
     }
     for (size_t column = 0; column < layout->width && column < S_LISTED_MAX; column++) {

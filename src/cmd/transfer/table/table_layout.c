@@ -4,12 +4,9 @@
 
 #include "base/text/text.h"
 #include "base/text/text_input.h"
-#include "table_header.h"
 
 #define S_SAMPLE_ROWS 100
-#define S_TITLE_ROWS 20   // The header must be among this many rows
-#define S_PREAMBLE_ROWS 6 // Of those, this many may be as wide as the table
-#define S_CONVINCING_ROWS 10
+#define S_TITLE_ROWS 20 // The header must be among this many rows
 
 //  The first rows of a file, without the blank ones.
 typedef struct {
@@ -23,8 +20,6 @@ typedef struct {
     bytes_t text;
     bool last;
 } s_sample_t;
-
-typedef enum { S_DATA, S_DOUBTFUL, S_HEADER } s_verdict_t;
 
 size_t
 table_find_name (const csv_row_t *header, const char *name, size_t from)
@@ -64,24 +59,69 @@ s_read_sample (s_sample_t *self, csv_dialect_t dialect)
     }
 }
 
-//  Returns the most common result of `measure` among the rows with two or more cells, or 0 if there is no
-//  such row. *frequency is the number of rows with that result.
-static size_t
-s_most_common (const s_sample_t *self, size_t (*measure) (const csv_row_t *), size_t *frequency)
+//  ------------------------------------------------------------------------------------------------
+//  The header
+
+static bool
+s_has_name (const csv_row_t *row, const char *name)
 {
-    size_t results[S_SAMPLE_ROWS], best = 0;
-    *frequency = 0;
-    for (size_t row = 0; row < self->count; row++) {
-        results[row] = self->rows[row].error ? 0 : measure (&self->rows[row]);
-        size_t equal = 0;
-        for (size_t other = 0; other <= row; other++)
-            equal += results[other] == results[row];
-        if (results[row] >= 2 && equal > *frequency) {
-            *frequency = equal;
-            best = results[row];
-        }
-    }
-    return best;
+    return table_find_name (row, name, 0) != TABLE_NONE;
+}
+
+//  True if the value of --key-column or --value-column is a name, which implies that there is a header.
+static bool
+s_is_name (const char *column)
+{
+    return column && column[strspn (column, "0123456789")] && strcmp (column, "*") != 0;
+}
+
+//  Returns the first row that is wide enough to be a header. The rows above it can only be titles.
+static size_t
+s_skip_titles (const s_sample_t *self)
+{
+    for (size_t row = 0; row < self->count && row < S_TITLE_ROWS; row++)
+        if (csv_width (&self->rows[row]) > 1)
+            return row;
+    return 0;
+}
+
+//  Returns the row that its column names prove to be the header, or TABLE_NONE. These are the names that the
+//  user gave, or those that `zgrid dump` writes.
+static size_t
+s_find_named_header (const s_sample_t *self, const table_options_t *options)
+{
+    const char *name = s_is_name (options->key_column) ? options->key_column : options->value_column;
+    if (options->header == TABLE_HEADER_NO || self->count == 0)
+        return TABLE_NONE;
+    for (size_t row = 0; s_is_name (name) && row < self->count && row < S_TITLE_ROWS; row++)
+        if (csv_count (&self->rows[row]) > 1 && s_has_name (&self->rows[row], name))
+            return row;
+    size_t top = s_skip_titles (self);
+    const csv_row_t *row = &self->rows[top];
+    bool standard = (s_has_name (row, "key") || s_has_name (row, "key64"))
+                    && (s_has_name (row, "value") || s_has_name (row, "value64"));
+    return standard ? top : TABLE_NONE;
+}
+
+//  Sets *row to the header, or else to the first row. Returns a message if the user has to decide.
+static const char *
+s_find_header (const s_sample_t *self, const table_options_t *options, size_t *row)
+{
+    *row = options->header == TABLE_HEADER_NO ? 0 : s_find_named_header (self, options);
+    if (*row != TABLE_NONE)
+        return nullptr;
+    *row = s_skip_titles (self);
+    if (s_is_name (options->key_column) || s_is_name (options->value_column))
+        return nullptr; // table_columns_select reports the unknown name, and lists the columns
+    //  A spreadsheet pads a title with empty cells, so it looks like a header with unnamed columns
+    bool is_padded = *row > 0 && csv_count (&self->rows[*row - 1]) > 1 && !self->places[*row].after_blank;
+    if (options->header == TABLE_HEADER_AUTO)
+        return "cannot tell whether this row names the columns; use --header yes to skip it, or --header no "
+               "to load it (if the header is further down, name one of its columns with --key-column)";
+    if (is_padded)
+        return "cannot tell whether the header is this row or the one above it; name one of the header's "
+               "columns with --key-column";
+    return nullptr;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -107,155 +147,58 @@ s_read_separator_line (bytes_t text, char *separator)
     return text.size - line.size + end;
 }
 
+//  True if the first cell ends inside quotes that another separator has opened, as with a,"b<TAB>c".
 static bool
-s_is_tab_separated (s_sample_t *self)
+s_splits_quoted_cell (const csv_row_t *row)
 {
-    size_t with_tab = 0;
-    s_read_sample (self, (csv_dialect_t) { .separator = '\t' });
-    for (size_t row = 0; row < self->count; row++)
-        with_tab += csv_count (&self->rows[row]) > 1;
-    if (with_tab * 2 <= self->count && csv_count (&self->rows[0]) < 2)
-        return false;
-    //  In CSV, the tab would be inside a quoted cell
-    bytes_t start = csv_cell (&self->rows[0], 0);
+    bytes_t cell = csv_cell (row, 0);
     bool open = false, separated = false;
-    for (size_t at = 0; at < start.size; at++) {
-        separated = separated
-                    || (start.data[at] == '"' && at > 0 && csv_is_one_of (start.data[at - 1], ",;"));
-        open ^= start.data[at] == '"';
+    for (size_t at = 1; at < cell.size; at++) {
+        separated = separated || (cell.data[at] == '"' && csv_is_one_of (cell.data[at - 1], ",;|"));
+        open ^= cell.data[at] == '"';
     }
-    return !(open && separated);
+    return open && separated;
 }
 
-//  The separator is the one that gives the most rows the same number of cells. Returns 0 if two do that.
-static char
-s_detect_separator (s_sample_t *self, const table_options_t *options)
-{
-    if (s_is_tab_separated (self))
-        return '\t';
-    char best = options->csv ? ',' : '\t';
-    size_t most = 0;
-    for (const char *candidate = ",;|"; *candidate; candidate++) {
-        size_t frequency;
-        s_read_sample (self, (csv_dialect_t) { *candidate, !options->keep_quotes, true });
-        s_most_common (self, csv_count, &frequency);
-        if (frequency > most)
-            best = *candidate;
-        else if (frequency == most && most > 0)
-            best = 0;
-        most = frequency > most ? frequency : most;
-    }
-    return best;
-}
-
-//  ------------------------------------------------------------------------------------------------
-//  The header
-
-static table_evidence_t
-s_evidence (const s_sample_t *self, size_t row)
-{
-    return table_header_evidence (&self->rows[row], self->count - row);
-}
-
-//  Programs write key-tab-value lines without a header, so those need stronger evidence than CSV does.
-static s_verdict_t
-s_judge (const s_sample_t *self, size_t row, bool pairs, bool marked)
-{
-    table_evidence_t evidence = s_evidence (self, row);
-    size_t below = self->count - row - 1;
-    bool by_hand = marked || evidence.capitalized;
-    if (evidence.all_known)
-        return pairs && below == 0 && !by_hand ? S_DOUBTFUL : S_HEADER;
-    if (evidence.data > evidence.known + evidence.different)
-        return S_DATA;
-    if (evidence.data)
-        return !pairs && evidence.known + evidence.different > 2 * evidence.data ? S_HEADER : S_DOUBTFUL;
-    if (!pairs)
-        return evidence.known || evidence.different ? S_HEADER : S_DOUBTFUL;
-    bool supported = evidence.known || (by_hand && below > 1) || below >= S_CONVINCING_ROWS;
-    return evidence.different && supported ? S_HEADER : S_DOUBTFUL;
-}
-
-//  Finds the row that contains a column name that the user gave. A number says nothing about the header.
-static size_t
-s_find_named_row (const s_sample_t *self, const char *name)
-{
-    const char *letter = name;
-    while (letter && *letter >= '0' && *letter <= '9')
-        letter++;
-    for (size_t row = 0; letter && *letter && row < self->count && row < S_TITLE_ROWS; row++)
-        if (csv_count (&self->rows[row]) > 1 && table_find_name (&self->rows[row], name, 0) != TABLE_NONE)
-            return row;
-    return TABLE_NONE;
-}
-
-//  Returns the first row that is as wide as the table.
-static size_t
-s_skip_titles (const s_sample_t *self)
-{
-    size_t frequency, cells = s_most_common (self, csv_count, &frequency);
-    size_t usually_filled = s_most_common (self, csv_filled, &frequency);
-    for (size_t row = 0; row < self->count && row < S_TITLE_ROWS; row++) {
-        size_t filled = csv_filled (&self->rows[row]);
-        bool wide = filled >= 2 && csv_count (&self->rows[row]) >= cells && filled * 2 > usually_filled;
-        if (wide || s_evidence (self, row).all_known)
-            return row;
-    }
-    return 0;
-}
-
-//  A title can be as wide as the table, as in "Exported,2024-03-01". It then shows only in a more convincing
-//  header below it.
-static size_t
-s_skip_preamble (const s_sample_t *self, size_t top, bool pairs, bool marked)
-{
-    if (s_evidence (self, top).all_known)
-        return top;
-    s_verdict_t verdict = s_judge (self, top, pairs, marked);
-    bool header = verdict == S_HEADER;
-    for (size_t row = top + 1; row + 1 < self->count && row <= top + S_PREAMBLE_ROWS; row++) {
-        table_evidence_t evidence = s_evidence (self, row);
-        bool apart = self->places[row].after_blank;
-        if (pairs && !marked && !(apart && evidence.capitalized))
-            continue;
-        //  Common words alone prove nothing here, because an entry such as "type,user" has them too
-        bool standard = table_find_name (&self->rows[row], "key", 0) != TABLE_NONE
-                        && table_find_name (&self->rows[row], "value", 0) != TABLE_NONE;
-        bool below_title = row == top + 1 && !pairs && verdict != S_DATA;
-        if (!apart && !evidence.different && !standard && !below_title)
-            continue;
-        if (evidence.all_known ? evidence.data == 0 && (apart || !header || row == top + 1)
-                               : apart && !header && evidence.different && evidence.data == 0)
-            return row;
-    }
-    return top;
-}
-
-//  True if the row below a header looks like a header too, so that the upper one may only group the columns.
 static bool
-s_has_second_header (const s_sample_t *self, size_t row)
+s_is_split (const csv_row_t *row, char separator)
 {
-    if (row + 3 >= self->count || s_evidence (self, row).all_known)
-        return false;
-    table_evidence_t next = s_evidence (self, row + 1);
-    return next.different && next.data == 0 && next.capitalized;
+    return csv_count (row) > 1 && !s_splits_quoted_cell (row) && (separator == '\t' || !row->error);
 }
 
-static s_verdict_t
-s_find_header (const s_sample_t *self, const table_options_t *options, bool pairs, size_t *row)
+//  The separator is the one that reveals a named header, or else leaves the fewest rows in one piece. Tabs
+//  take precedence, because the values after them often contain the other characters.
+static const char *
+s_detect_separator (s_sample_t *self, const table_options_t *options, char *separator)
 {
-    *row = 0;
-    if (options->header == TABLE_HEADER_NO)
-        return S_DATA;
-    *row = s_find_named_row (self, options->key_column);
-    if (*row == TABLE_NONE)
-        *row = s_find_named_row (self, options->value_column);
-    if (*row != TABLE_NONE)
-        return S_HEADER;
-    *row = s_skip_preamble (self, s_skip_titles (self), pairs, options->marked);
-    if (options->header == TABLE_HEADER_YES)
-        return S_HEADER;
-    return s_judge (self, *row, pairs, options->marked);
+    size_t fewest = SIZE_MAX;
+    bool is_tied = false;
+    for (const char *candidate = "\t,;|"; *candidate; candidate++) {
+        s_read_sample (self, (csv_dialect_t) { *candidate, !options->keep_quotes, true });
+        if (self->count == 0 || s_find_named_header (self, options) != TABLE_NONE) {
+            *separator = *candidate;
+            return nullptr;
+        }
+        size_t whole = 0;
+        for (size_t row = 0; row < self->count; row++)
+            whole += !s_is_split (&self->rows[row], *candidate);
+        if (whole == self->count)
+            continue;
+        if (*candidate == '\t' && s_is_split (&self->rows[0], '\t'))
+            whole = 0;
+        if (whole < fewest) {
+            fewest = whole;
+            *separator = *candidate;
+            is_tied = false;
+        } else if (whole == fewest && *separator != '\t')
+            is_tied = true;
+    }
+    if (fewest == SIZE_MAX)
+        return "found no tab, comma, semicolon or vertical bar between cells; use --separator or --format "
+               "jsonl, or convert the file as `man zgrid` describes under IMPORT FORMATS";
+    return is_tied ? "cannot tell which character separates the cells; choose one with --separator, such as "
+                     "--separator ';'"
+                   : nullptr;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -271,77 +214,62 @@ s_has_space_after_separators (const csv_row_t *row)
     return csv_width (row) > 1;
 }
 
-//  Without a header, the table is as wide as its widest typical row.
+//  Without a header, the first row that has a separator determines the number of cells. Empty columns at the
+//  end do not count.
 static size_t
 s_data_width (const s_sample_t *self)
 {
-    size_t frequency, cells = s_most_common (self, csv_count, &frequency), width = cells < 2 ? 1 : 2;
+    size_t cells = csv_count (&self->rows[s_skip_titles (self)]), width = cells < 2 ? 1 : 2;
     for (size_t row = 0; row < self->count; row++)
         if (csv_count (&self->rows[row]) == cells && csv_width (&self->rows[row]) > width)
             width = csv_width (&self->rows[row]);
     return width;
 }
 
+//  A tab-separated file holds pairs, unless the options or the header call for a choice of columns.
+static bool
+s_has_pairs (const table_layout_t *self, const table_options_t *options)
+{
+    if (self->dialect.separator != '\t' || options->csv || options->key_column || options->value_column)
+        return false;
+    if (!self->has_header)
+        return true;
+    const csv_row_t *header = &self->first;
+    bool is_standard = s_has_name (header, "key") && s_has_name (header, "value");
+    if (s_has_name (header, "key64") || s_has_name (header, "value64"))
+        return false;
+    if (self->width > 2)
+        return options->tabs_in_values && !is_standard;
+    return !is_standard || table_find_name (header, "key", 0) == 0;
+}
+
 static const char *
 s_detect_rows (table_layout_t *self, const table_options_t *options, s_sample_t *sample)
 {
     size_t row;
-    self->dialect.quotes = !options->keep_quotes && !self->pairs;
+    self->dialect.quotes = !options->keep_quotes;
     s_read_sample (sample, self->dialect);
     if (sample->count == 0)
-        return NULL;
-    s_verdict_t verdict = s_find_header (sample, options, self->pairs, &row);
-    if (verdict == S_HEADER && !self->pairs && s_has_space_after_separators (&sample->rows[row])) {
+        return nullptr;
+    const char *error = s_find_header (sample, options, &row);
+    self->has_header = options->header != TABLE_HEADER_NO;
+    if (self->has_header && self->dialect.separator != '\t'
+        && s_has_space_after_separators (&sample->rows[row])) {
         self->dialect.skip_spaces = true;
         s_read_sample (sample, self->dialect);
-        verdict = s_find_header (sample, options, self->pairs, &row);
+        error = s_find_header (sample, options, &row);
     }
-    self->has_header = verdict == S_HEADER;
-    bool guessed = options->header == TABLE_HEADER_AUTO
-                   && s_find_named_row (sample, options->key_column) != row
-                   && s_find_named_row (sample, options->value_column) != row;
-    bool two_headers = self->has_header && guessed && !self->pairs && s_has_second_header (sample, row);
-    self->doubtful = verdict == S_DOUBTFUL;
     self->width = self->has_header ? csv_width (&sample->rows[row]) : s_data_width (sample);
     self->first_line = self->skip_lines + sample->places[row].line + 1;
     self->first = sample->rows[row];
-    sample->rows[row] = (csv_row_t) { .lines = 0 };
-    if (self->has_header) {
-        self->title_line = row ? self->skip_lines + sample->places[0].line + 1 : 0;
-        self->skip_bytes += sample->places[row].end;
-        self->skip_lines = self->first_line - 1 + self->first.lines;
-    }
-    if (self->doubtful && !self->pairs)
-        return "cannot tell whether this row names the columns; use --header yes to skip it, or --header no "
-               "to load it";
-    if (two_headers)
-        return "both this row and the next look like a header; name a column of the real header with "
-               "--key-column, or use --header yes if the next row is an entry";
-    return self->has_header ? self->first.error : NULL;
-}
-
-static const char *
-s_detect (table_layout_t *self, const table_options_t *options, s_sample_t *sample)
-{
-    const table_layout_t start = *self;
-    self->pairs = self->dialect.separator == '\t' && !options->csv && !options->key_column
-                  && !options->value_column;
-    const char *error = s_detect_rows (self, options, sample);
-    //  A header shows that a spreadsheet saved a table, whose cells may be quoted. It can also name the
-    //  columns in another order than key, value
-    bool names_key = table_find_name (&self->first, "key", 0) != TABLE_NONE;
-    bool names_value = table_find_name (&self->first, "value", 0) != TABLE_NONE;
-    bool reordered = names_key && names_value
-                     && (self->width > 2 || table_find_name (&self->first, "key", 0) > 0);
-    bool padded = self->width == 2 && csv_count (&self->first) > 2;
-    if (!self->pairs || !self->has_header || options->keep_quotes
-        || !(options->marked || reordered || padded))
+    sample->rows[row] = (csv_row_t) {};
+    self->pairs = s_has_pairs (self, options);
+    if (error || !self->has_header)
         return error;
-    table_options_t table = *options;
-    table.header = TABLE_HEADER_YES;
-    table_layout_clear (self);
-    *self = start;
-    return s_detect_rows (self, &table, sample);
+    self->title_line = row ? self->skip_lines + sample->places[0].line + 1 : 0;
+    self->skip_bytes += sample->places[row].end;
+    self->skip_lines = self->first_line - 1 + self->first.lines;
+    return self->first.error;
 }
 
 const char *
@@ -359,12 +287,11 @@ table_layout_detect (table_layout_t *self, const table_options_t *options, bytes
     self->dialect.separator = named;
     if (options->separator)
         self->dialect.separator = options->separator;
-    if (!self->dialect.separator)
-        self->dialect.separator = s_detect_separator (&sample, options);
-    const char *error = "cannot tell which character separates the cells; choose one with --separator, such "
-                        "as --separator ';'";
-    if (self->dialect.separator)
-        error = s_detect (self, options, &sample);
+    const char *error = self->dialect.separator
+                            ? nullptr
+                            : s_detect_separator (&sample, options, &self->dialect.separator);
+    if (!error)
+        error = s_detect_rows (self, options, &sample);
     for (size_t row = 0; row < S_SAMPLE_ROWS; row++)
         csv_clear (&sample.rows[row]);
     return error;

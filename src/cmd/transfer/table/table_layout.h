@@ -1,4 +1,5 @@
-//  table_layout: examines the beginning of a delimited file to find its separator, title rows and header.
+//  table_layout: finds the separator and the header in the beginning of a delimited file. It accepts only
+//  what the file's structure or the user's options establish, and never judges a cell by how it looks.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef TABLE_LAYOUT_H_INCLUDED
 #define TABLE_LAYOUT_H_INCLUDED
@@ -16,7 +17,7 @@ typedef struct {
     const char *key_column, *value_column; // A name or a number from 1, or NULL
     bool csv;                              // The file follows the rules of CSV even if it is tab-separated
     bool keep_quotes;                      // Quotation marks are ordinary characters
-    bool marked;                           // See text_input_is_marked
+    bool tabs_in_values;                   // In a file of pairs, further tabs belong to the value
 } table_options_t;
 
 typedef struct {
@@ -24,7 +25,6 @@ typedef struct {
     //  The file is not CSV. Each line has a key, a tab, and a value that extends to the end of the line
     bool pairs;
     bool has_header;
-    bool doubtful;       // The first row is treated as data, but it may be a header
     csv_row_t first;     // The header, or else the first row
     uint64_t first_line; // The line on which that row starts, from 1
     uint64_t title_line; // The first line of the title above the header, or 0

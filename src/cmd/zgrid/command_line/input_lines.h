@@ -1,9 +1,8 @@
-//  input_lines.h: reads a text file as lines of UTF-8.
+//  input_lines.h: reads a file as lines, which end in LF or CR LF.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef ZGRID_INPUT_LINES_H_INCLUDED
 #define ZGRID_INPUT_LINES_H_INCLUDED
 
-#include <iconv.h>
 #include <stdio.h>
 
 #include "base/text/text_input.h"
@@ -14,27 +13,21 @@
 
 typedef struct {
     FILE *file;
-    bool live;   // Return lines as they arrive, not when a block is full
-    bool ended;  // The file has ended
-    char *line;  // As UTF-8, without line end
-    size_t size; // Of the line, in bytes
+    bool live;           // Return lines as they arrive, not when a block is full
+    bool splits_at_cr;   // A CR without an LF ends a line too
+    bool allows_nul;     // Otherwise a NUL byte is an error
+    text_input_t input;  // Its encoding can be set before the first read
+    bool ended;          // The file has ended
+    char *line;          // Without its line ending
+    size_t size;         // Of the line, in bytes
     size_t room;
-    uint64_t number;   // Of the line, from 1
-    uint64_t bytes;    // Read from the file so far
-    bool odd_end;      // This line ends with CR LF, earlier ones with LF
-    bool too_long;     // Longer than INPUT_LINES_SIZE_MAX, or out of memory
-    const char *wrong; // Why the input cannot be read as text. No line follows then
-    text_input_t input;
-    buf_t text; // The last block
-    size_t at;  // Offset of its unread part
-    bool converts, names_utf8; // See lines_set_encoding
-    iconv_t converter;
-    buf_t unconverted, converted;
+    uint64_t number;     // Of the line, from 1
+    uint64_t bytes;      // Read from the file so far
+    bool too_long;       // Longer than INPUT_LINES_SIZE_MAX, or out of memory
+    const char *wrong;   // Why the input cannot be read as text. No line follows then
+    buf_t text;          // The last block
+    size_t at;           // Offset of its unread part
 } input_lines_t;
-
-//  Makes the reader convert the file from the named encoding. Returns false if iconv does not know it.
-bool
-    lines_set_encoding (input_lines_t *self, const char *name);
 
 //  Returns the unread text without consuming it. It has at least `wanted` bytes unless the file ends first
 //  or cannot be read. *last is true if the file ends with it. The text is valid until the next read.

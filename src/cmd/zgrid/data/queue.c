@@ -81,7 +81,7 @@ s_has_whole_line (input_lines_t *lines)
 {
     bool last;
     bytes_t unread = lines_peek (lines, 0, &last);
-    return unread.size && memchr (unread.data, text_input_end (&lines->input), unread.size);
+    return unread.size && memchr (unread.data, '\n', unread.size);
 }
 
 static int

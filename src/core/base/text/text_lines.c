@@ -14,11 +14,16 @@ const char *
 text_lines_open (text_lines_t *self, bytes_t file)
 {
     *self = (text_lines_t) { .text = BUF_INIT };
-    text_input_t input = TEXT_INPUT_INIT;
-    //  At once: a growing buffer would leave copies behind. UTF-16 becomes at most half as long again
-    if (!buf_reserve (&self->text, file.size + file.size / 2 + 4))
+    text_input_t input = {};
+    //  A growing buffer would leave copies of secrets behind. UTF-16 grows by at most a half
+    if (!buf_reserve (&self->text, file.size + file.size / 2 + 32))
         return NULL;
     const char *wrong = text_input_decode (&input, file, true, &self->text);
+    text_input_clear (&input);
+    //  Callers report this for the first line. text_lines_fault finds a NUL in a later one
+    bytes_t text = buf_bytes (&self->text), first = bytes_cut (&text, '\n');
+    if (!wrong && first.size && memchr (first.data, 0, first.size))
+        wrong = TEXT_INPUT_NUL;
     return self->text.failed ? NULL : wrong;
 }
 
