@@ -10,11 +10,13 @@ AC_CONFIG_MACRO_DIRS([m4])
 #  tools/compile.mk tracks dependencies.
 AM_INIT_AUTOMAKE([1.16 foreign subdir-objects no-dependencies -Wall -Werror -Wno-portability])
 AM_SILENT_RULES([yes])
+ZG_CHOOSE_COMPILER
 AC_USE_SYSTEM_EXTENSIONS
 AC_CANONICAL_HOST
 AS_CASE([$host_os], [linux*], [],
   [AC_MSG_ERROR([zgrid runs on Linux: it uses epoll, getrandom and CLOCK_BOOTTIME])])
 AC_PROG_CC
+ZG_REQUIRE_COMPILER
 AC_MSG_CHECKING([for a 64-bit, little-endian target])
 AC_COMPILE_IFELSE([AC_LANG_SOURCE([[
 #if __SIZEOF_POINTER__ != 8 || __SIZEOF_LONG__ != 8 || __BYTE_ORDER__ != __ORDER_LITTLE_ENDIAN__

@@ -1,6 +1,33 @@
-#  zgrid.m4: warnings, sanitizers, hardening, fuzzing. A flag that matters and does not work is an
-#  error, never silence.
+#  zgrid.m4: the choice of the compiler, and its flags for warnings, sanitizers, hardening and fuzzing.
 #  SPDX-License-Identifier: MPL-2.0
+
+#  A program that only a supported compiler accepts. tools/steps.sh checks the same versions.
+m4_define([ZG_VERSION_TEST], [[
+#if defined __clang__ ? __clang_major__ < 22 : __GNUC__ < 16
+#error the compiler is too old
+#endif
+int supported;
+]])
+
+#  Unless the user has chosen a compiler or is cross-compiling, takes the first one that is new enough.
+AC_DEFUN([ZG_CHOOSE_COMPILER], [
+  AS_IF([test -z "$CC" && test "$cross_compiling" = no], [
+    cat > conftest.c << 'ZG_END'
+ZG_VERSION_TEST
+ZG_END
+    for zg_compiler in gcc cc gcc-16 clang-22 clang; do
+      AS_IF([$zg_compiler -E conftest.c > /dev/null 2>&1], [CC=$zg_compiler; break])
+    done
+    rm -f conftest.c
+  ])
+])
+
+AC_DEFUN([ZG_REQUIRE_COMPILER], [
+  AC_MSG_CHECKING([for GCC 16, Clang 22 or later])
+  AC_COMPILE_IFELSE([AC_LANG_SOURCE([ZG_VERSION_TEST])], [AC_MSG_RESULT([yes])], [AC_MSG_RESULT([no])
+    AC_MSG_ERROR([zgrid needs GCC 16, Clang 22 or later, but $CC is $($CC --version 2>&1 | sed 1q).
+Install one (on Debian 12: apt-get install clang-22), and run configure again with CC unset or set to it.])])
+])
 
 #  ZG_TRY_FLAG(FLAG, [WHAT IF NOT], [VARIABLE = ZG_CFLAGS])
 AC_DEFUN([ZG_TRY_FLAG], [
@@ -20,9 +47,8 @@ AC_DEFUN([ZG_COMPILER], [
   AC_ARG_ENABLE([coverage], [AS_HELP_STRING([--enable-coverage], [gcov])], [], [enable_coverage=no])
   AC_ARG_ENABLE([fuzzers], [AS_HELP_STRING([--enable-fuzzers], [libFuzzer targets; needs clang])], [],
     [enable_fuzzers=no])
-  #  Debian 12's own compilers know C23 only by its draft name, and only in part.
   ZG_CFLAGS=
-  ZG_TRY_FLAG([-std=gnu23], [ZG_TRY_FLAG([-std=gnu2x], [AC_MSG_ERROR([the compiler must support C23])])])
+  ZG_TRY_FLAG([-std=gnu23], [AC_MSG_ERROR([the compiler must support C23])])
   for zg_flag in -Wall -Wextra -Wshadow -Wpointer-arith -Wstrict-prototypes -Wmissing-prototypes -Wundef \
                  -Wwrite-strings -Wvla -Wcast-qual -Wno-unused-parameter; do
     ZG_TRY_FLAG([$zg_flag], [])
@@ -42,7 +68,7 @@ AC_DEFUN([ZG_COMPILER], [
   AS_IF([test "$enable_coverage" = yes],
     [ZG_TRY_FLAG([--coverage], [AC_MSG_ERROR([--coverage does not work])])])
   AS_IF([test "$enable_fuzzers" = yes], [
-    ZG_TRY_FLAG([-fsanitize=fuzzer-no-link], [AC_MSG_ERROR([--enable-fuzzers needs clang: CC=clang])])
+    ZG_TRY_FLAG([-fsanitize=fuzzer-no-link], [AC_MSG_ERROR([--enable-fuzzers needs Clang: CC=clang-22])])
     #  An empty bytes_t may be NULL. Unlike GCC, Clang reports adding 0 to it, and has no narrower option.
     ZG_TRY_FLAG([-fno-sanitize=pointer-overflow], [])
   ])

@@ -5,9 +5,9 @@
 #  TEST_SIZE=short leaves out the two slowest parts: the static analyzer, and the search for reserved
 #  identifiers. `./runtests analyzer` includes them.
 #  SPDX-License-Identifier: MPL-2.0
-tool=${CLANG_TIDY:-clang-tidy}
+tool=${CLANG_TIDY:-clang-tidy-22}
 if ! command -v "$tool" >/dev/null 2>&1; then
-    echo "clang-tidy is not installed"
+    echo "clang-tidy-22 is not installed"
     exit 77
 fi
 build=$(cd "${ZGRID_BUILD:-.}" && pwd) || exit 1
@@ -26,8 +26,7 @@ new_files ()
 #  The optional libraries that this build has, as system headers, so that findings in them are ignored
 libraries=$(sed -nE 's/^(CZMQ|ZMQ|MSGPACK|LUA|LZ4|PCRE2|OPENSSL|EDIT|HIREDIS)_CFLAGS = //p' \
     "$build/Makefile" | sed 's/-I/-isystem /g')
-flags="-std=gnu2x -D_GNU_SOURCE -Isrc -Isrc/core -Iinclude -Itests $libraries
-    -I$build/include -I$build/src/core"
+flags="-std=gnu23 -D_GNU_SOURCE -Isrc -Isrc/core -Iinclude -Itests -I$build/include $libraries"
 omitted=
 expected=clang-analyzer-unix.Malloc
 if [ "$TEST_SIZE" = short ]; then
@@ -36,8 +35,7 @@ if [ "$TEST_SIZE" = short ]; then
 fi
 headers=$(new_files '*.h' | sed 's|.*/||; s|\.|\\.|g' | paste -sd '|')
 
-#  Checks the files named on standard input, each in its own process: clang-tidy 14 reports false va_list
-#  errors in all files but the first.
+#  Checks the files named on standard input, in parallel.
 tidy ()
 {
     #  shellcheck disable=SC2086

@@ -2,10 +2,39 @@
 #  steps.sh: what ./quickstart and ./runtests share: Debian packages, steps with durations. Sourced.
 #  SPDX-License-Identifier: MPL-2.0
 
+#  is_supported_compiler COMMAND: succeeds for GCC 16, Clang 22 and later. m4/zgrid.m4 has the same test.
+is_supported_compiler ()
+{
+    printf '#if defined __clang__ ? __clang_major__ < 22 : __GNUC__ < 16\n#error\n#endif\n' \
+        | $1 -E -x c - > /dev/null 2>&1
+}
+
+#  Prints the compiler that configure would choose, and fails if there is none.
+find_compiler ()
+{
+    for candidate in gcc cc gcc-16 clang-22 clang; do
+        is_supported_compiler "$candidate" && echo "$candidate" && return
+    done
+    return 1
+}
+
+#  Debian 12 has no GCC 16, so Clang is installed unless the machine already has a compiler.
+compiler_packages ()
+{
+    is_supported_compiler "${CC:-false}" || find_compiler > /dev/null || echo clang-22
+}
+
+#  What Clang needs for sanitizers, fuzzing and `make optimized`
+clang_packages ()
+{
+    echo clang-22 libclang-rt-22-dev llvm-22
+}
+
 #  What a build needs. autoconf, automake and libtool only where there is no configure yet
 build_packages ()
 {
-    echo gcc libc6-dev make pkgconf libzmq3-dev libczmq-dev libmsgpack-dev libxxhash-dev liblz4-dev \
+    compiler_packages
+    echo libc6-dev make pkgconf libzmq3-dev libczmq-dev libmsgpack-dev libxxhash-dev liblz4-dev \
         libpcre2-dev liblua5.1-0-dev libjansson-dev libsodium-dev libssl-dev libedit-dev libhiredis-dev
     [ -x configure ] || echo autoconf automake libtool
 }

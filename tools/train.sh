@@ -80,7 +80,7 @@ stop ()
         wait "$server" || fail "zgridd exited with status $?"
     done
     servers=
-    [ -n "$(find src -name '*.gcda' -newer "$work/stopping")" ] \
+    [ -n "$(find src \( -name '*.gcda' -o -name '*.profraw' \) -newer "$work/stopping")" ] \
         || fail "zgridd wrote no profile; it must be built by make optimized, in a writable directory"
 }
 

@@ -1,5 +1,6 @@
 #!/bin/sh
 #  check_configure: configure finds Lua 5.1 under each of its names, and names all missing libraries at once.
+#  It rejects an old compiler, and finds a newer one.
 #  On a system without apt, ./quickstart names the missing tools, and otherwise goes on to configure.
 #  SPDX-License-Identifier: MPL-2.0
 . "${ZGRID_SOURCE:-.}/tests/system/zgridd.sh"
@@ -34,12 +35,30 @@ header=$folder/build/include/zgrid_version.h
 is "the version numbers" "$(sed -n 's/.*ZGRID_VERSION "\(.*\)"/\1/p' "$header")" \
     "$(sed -n 's/.*ZGRID_VERSION_[A-Z]* \([0-9]\)/\1/p' "$header" | paste -sd .)"
 
+#  ---- Compilers. The old one is the real one with its version changed
+. "$source/tools/steps.sh"
+compiler=$(command -v "$(find_compiler)")
+mkdir "$folder/old"
+version="-w -U__GNUC__ -D__GNUC__=12 -U__clang_major__ -D__clang_major__=14"
+for name in gcc cc gcc-16 clang; do
+    printf '#!/bin/sh\nexec "%s" %s "$@"\n' "$compiler" "$version" > "$folder/old/$name"
+done
+printf '#!/bin/sh\nexec "%s" "$@"\n' "$compiler" > "$folder/old/clang-22"
+chmod +x "$folder"/old/*
+run env -C "$folder/build" CC="$folder/old/gcc" "$source/configure" -q --no-create
+is "an old compiler: exit status" 1 "$code"
+is "an old compiler" 1 "$(err | grep -c 'needs GCC 16, Clang 22 or later')"
+run env -C "$folder/build" -u CC PATH="$folder/old:$PATH" "$source/configure" --no-create --disable-server
+is "an old default compiler: exit status" 0 "$code"
+is "an old default compiler" 1 "$(grep -c "^CC='clang-22" "$folder/build/config.log")"
+
 #  ---- quickstart, with a PATH that has neither apt nor make
 cp "$source/quickstart" "$folder/copy"
 cp "$source/tools/steps.sh" "$folder/copy/tools"
 printf '#!/bin/sh\nexec "%s/configure" "$@"\n' "$source" > "$folder/copy/configure"
 chmod +x "$folder/copy/configure"
 ln -s /usr/bin/* "$folder/bin"
+ln -sf "$folder/old/clang-22" "$folder/bin"
 rm -f "$folder"/bin/dpkg* "$folder"/bin/apt* "$folder/bin/make"
 run env PATH="$folder/bin" "$folder/copy/quickstart"
 is "without make: exit status" 1 "$code"
