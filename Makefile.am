@@ -21,7 +21,7 @@ MOSTLYCLEANFILES = $(addsuffix *.dep,$(sort $(dir $(OBJECT_FILES))))
 
 #  The core sees no library but what stands in headers alone (msgpack-c's packer, xxHash inlined), and the ciphers
 #  of libsodium
-CORE_CPPFLAGS = -I$(top_srcdir)/src/core -I$(top_builddir)/src/core -I$(top_srcdir)/include \
+CORE_CPPFLAGS = -I$(top_srcdir)/src/core -I$(top_srcdir)/include \
     -I$(top_builddir)/include $(MSGPACK_CFLAGS) $(XXHASH_CFLAGS) $(SODIUM_CFLAGS)
 #  Actors, node and client
 NODE_CPPFLAGS = -I$(top_srcdir)/src $(CORE_CPPFLAGS) $(CZMQ_CFLAGS) $(ZMQ_CFLAGS) $(LZ4_CFLAGS) $(PCRE2_CFLAGS) $(LUA_CFLAGS) \

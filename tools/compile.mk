@@ -42,8 +42,8 @@ $(filter-out $(COLD_EXCEPTIONS),$(filter $(COLD_PREFIXES:=%),$(OBJECT_FILES))): 
 $(filter-out $(DEPENDENCY_FILES:.dep=),$(wildcard $(OBJECT_FILES))): unknown-headers
 .PHONY: unknown-headers
 
-#  A generated header must exist before the compiler can list it.
-$(filter src/core/monitoring/http/%,$(OBJECT_FILES)): | src/core/monitoring/http/overview.inc
+#  Debian 12's ccache overlooks the files that #embed reads, so it would return an object with an old dashboard.
+src/core/monitoring/http/site.lo: export CCACHE_DISABLE = 1
 
 #  These rules stop make from searching for ways to create each of several thousand files.
 $(DEPENDENCY_FILES): ;

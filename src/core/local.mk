@@ -225,10 +225,6 @@ libzgrid_core_la_SOURCES += \
     src/core/storage/writes/logged_result.c \
     src/core/storage/writes/op_context.c src/core/storage/writes/session_replies.c \
     src/core/storage/writes/string_write.c src/core/storage/writes/watch_notes.c
-#  The page for browsers, as C source
-OVERVIEW = src/core/monitoring/http/overview.html src/core/monitoring/http/overview.css src/core/monitoring/http/overview.js
-src/core/monitoring/http/overview.inc: $(OVERVIEW) tools/embed-page.sh
-	$(AM_V_GEN)$(MKDIR_P) src/core/monitoring/http && $(SHELL) $(srcdir)/tools/embed-page.sh $(srcdir)/src/core/monitoring/http overview > $@.new \
-	    && mv $@.new $@
-CLEANFILES += src/core/monitoring/http/overview.inc
-EXTRA_DIST += $(OVERVIEW) tools/embed-page.sh src/core/monitoring/http/overview_types.js
+#  The dashboard, which site.c embeds
+EXTRA_DIST += src/core/monitoring/http/overview.html src/core/monitoring/http/overview.css \
+    src/core/monitoring/http/overview.js src/core/monitoring/http/overview_types.js

@@ -2,19 +2,21 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "site.h"
 
+#include <assert.h>
 #include <inttypes.h>
+#include <sodium.h>
 #include <stdio.h>
 
 #include "base/mem.h"
 #include "base/timer_heap.h"
 #include "monitoring/statistics/event_log.h"
 #include "history.h"
-#include "monitoring/http/overview.inc"
 #include "metrics.h"
 #include "overview.h"
 #include "tree.h"
 #include "protocol/status.h"
 #include "protocol/wire.h"
+#include "base/text/json.h"
 #include "base/text/text.h"
 
 //  What the node can be asked: an operation, and the word that is its value.
@@ -296,6 +298,65 @@ s_index (buf_t *out)
         text_printf (out, "%s: %s\n", s_pages[page].path, s_pages[page].purpose);
 }
 
+static const uint8_t s_html[] = {
+#embed "overview.html"
+};
+static const uint8_t s_style[] = {
+#embed "overview.css"
+};
+static const uint8_t s_script[] = {
+#embed "overview.js"
+};
+
+//  Copies the HTML up to a link, and replaces the link with an element that has the linked file's content.
+static void
+s_inline (buf_t *out, bytes_t *html, const char *link, const char *tag, bytes_t content)
+{
+    const uint8_t *found = memmem (html->data, html->size, link, strlen (link));
+    assert (found);
+    size_t before = (size_t) (found - html->data);
+    buf_add (out, html->data, before);
+    text_printf (out, "<%s>", tag);
+    buf_add (out, content.data, content.size);
+    text_printf (out, "</%s>", tag);
+    *html = bytes_after (*html, before + strlen (link));
+}
+
+static void
+s_dashboard (buf_t *out)
+{
+    bytes_t html = bytes_of (s_html, sizeof s_html);
+    s_inline (out, &html, "<link rel=\"stylesheet\" href=\"overview.css\">", "style",
+              bytes_of (s_style, sizeof s_style));
+    s_inline (out, &html, "<script src=\"overview.js\"></script>", "script",
+              bytes_of (s_script, sizeof s_script));
+    buf_add (out, html.data, html.size);
+}
+
+static void
+s_add_hash (buf_t *out, const uint8_t *content, size_t size)
+{
+    uint8_t hash[crypto_hash_sha256_BYTES];
+    crypto_hash_sha256 (hash, content, size);
+    buf_add_text (out, "'sha256-");
+    json_base64 (out, bytes_of (hash, sizeof hash));
+    buf_add_text (out, "'; ");
+}
+
+//  Appends a Content-Security-Policy that allows only the dashboard's own script and style, and a NUL.
+static void
+s_dashboard_policy (buf_t *out)
+{
+    static const char rest[] = "connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; "
+                               "frame-ancestors 'none'; require-trusted-types-for 'script'; "
+                               "trusted-types 'none'";
+    buf_add_text (out, "default-src 'none'; script-src ");
+    s_add_hash (out, s_script, sizeof s_script);
+    buf_add_text (out, "style-src ");
+    s_add_hash (out, s_style, sizeof s_style);
+    buf_add (out, rest, sizeof rest);
+}
+
 //  0: the answers are not there, or malformed.
 static unsigned
 s_write (const site_t *self, size_t page, bool openmetrics, buf_t *out)
@@ -318,7 +379,7 @@ s_write (const site_t *self, size_t page, bool openmetrics, buf_t *out)
         case S_FORM_JSON:
             return s_json (page, answers, out);
         case S_FORM_OVERVIEW:
-            buf_add (out, page_text, sizeof page_text);
+            s_dashboard (out);
             return 200;
         case S_FORM_INDEX:
             s_index (out);
@@ -365,9 +426,11 @@ s_answer_all (site_t *self, size_t page)
 {
     for (unsigned openmetrics = 0; openmetrics < 2; openmetrics++) {
         http_connection_t *client = http_marked (self->http, S_MARK (page, openmetrics));
-        buf_t body = BUF_INIT;
+        buf_t body = BUF_INIT, policy = BUF_INIT;
         unsigned status = client ? s_write (self, page, openmetrics, &body) : 0;
-        if (status == 0 || body.failed) {
+        if (client && s_pages[page].form == S_FORM_OVERVIEW)
+            s_dashboard_policy (&policy);
+        if (status == 0 || body.failed || policy.failed) {
             buf_reset (&body);
             status = 503;
             if (self->jobs[page].waiting.size)
@@ -379,7 +442,7 @@ s_answer_all (site_t *self, size_t page)
         http_answer_t answer = { .status = status,
                                  .type = status == 503 ? "text/plain; charset=utf-8"
                                                        : s_type (page, openmetrics),
-                                 .policy = s_pages[page].form == S_FORM_OVERVIEW ? PAGE_POLICY : NULL,
+                                 .policy = policy.failed ? NULL : (const char *) policy.data,
                                  .body = buf_bytes (&body),
                                  .shared = shared };
         if (shared)
@@ -387,6 +450,7 @@ s_answer_all (site_t *self, size_t page)
         for (; client; client = http_marked (self->http, S_MARK (page, openmetrics)))
             http_answer (client, &answer);
         shared_buffer_release (&shared);
+        buf_clear (&policy);
         buf_clear (&body);
     }
 }
