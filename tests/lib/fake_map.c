@@ -4,6 +4,7 @@
 
 #include <assert.h>
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -184,7 +185,7 @@ s_add (fake_map_t *self, const request_t *request, const options_t *options, fak
             return;
         }
         int64_t delta = request->value.kind == VALUE_INT ? request->value.integer : 1;
-        if (__builtin_add_overflow (number, request->op == OP_DECR ? -delta : delta, &number)) {
+        if (ckd_add (&number, number, request->op == OP_DECR ? -delta : delta)) {
             answer->status = ZGRID_OVERFLOW;
             return;
         }

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "actor_request.h"
 
+#include <stdckdint.h>
 #include <sys/param.h>
 
 #include "base/text/args.h"
@@ -160,8 +161,7 @@ s_parse_ttl (parser_t *self)
     uint64_t *time = given.given & (OPT_ex | OPT_px) ? &options.ttl_ms : &options.expire_at_ms;
     options.keep_ttl = given.given & OPT_keepttl;
     if (given.given & OPT_TTLS)
-        s_require (self, given.time && !__builtin_mul_overflow (given.time, unit, time),
-                   "the TTL is 0 or too large");
+        s_require (self, given.time && !ckd_mul (time, given.time, unit), "the TTL is 0 or too large");
     return options;
 }
 

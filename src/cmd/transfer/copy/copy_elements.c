@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 #include <math.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -93,8 +94,8 @@ copy_number_parse (bytes_t text, uint64_t *number)
 {
     *number = 0;
     for (size_t at = 0; at < text.size; at++)
-        if (!text_is_digit (text.data[at]) || __builtin_mul_overflow (*number, 10, number)
-            || __builtin_add_overflow (*number, text.data[at] - '0', number))
+        if (!text_is_digit (text.data[at]) || ckd_mul (number, *number, 10)
+            || ckd_add (number, *number, text.data[at] - '0'))
             return false;
     return text.size > 0;
 }

@@ -3,6 +3,8 @@
 #ifndef ARGS_H_INCLUDED
 #define ARGS_H_INCLUDED
 
+#include <stdckdint.h>
+
 #include "base/bytes.h"
 
 //  True if the argument is this keyword, ignoring case; name is in upper case.
@@ -46,8 +48,7 @@ word_uint (bytes_t word, uint64_t *number)
     *number = 0;
     for (size_t at = 0; at < word.size; at++) {
         uint8_t digit = (uint8_t) (word.data[at] - '0');
-        if (digit > 9 || __builtin_mul_overflow (*number, 10u, number)
-            || __builtin_add_overflow (*number, digit, number))
+        if (digit > 9 || ckd_mul (number, *number, 10u) || ckd_add (number, *number, digit))
             return false;
     }
     return true;

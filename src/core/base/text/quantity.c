@@ -3,6 +3,7 @@
 #include "quantity.h"
 
 #include <stdbool.h>
+#include <stdckdint.h>
 #include <stdio.h>
 
 #include "text.h"
@@ -119,8 +120,8 @@ quantity_read (bytes_t text, quantity_kind_t kind, uint64_t *value)
     uint64_t number = 0, part, whole, rest;
     bool too_large = false;
     for (; s_is_digit (text, at); at++)
-        too_large |= __builtin_mul_overflow (number, UINT64_C (10), &number)
-                     || __builtin_add_overflow (number, (uint64_t) (text.data[at] - '0'), &number);
+        too_large |= ckd_mul (&number, number, UINT64_C (10))
+                     || ckd_add (&number, number, (uint64_t) (text.data[at] - '0'));
     if (at == 0 || !s_fraction (text, &at, &part, &whole))
         return QUANTITY_NO_NUMBER;
     bytes_t unit = text_trim (bytes_of (text.data + at, text.size - at));
@@ -130,12 +131,12 @@ quantity_read (bytes_t text, quantity_kind_t kind, uint64_t *value)
     uint64_t factor = s_factor (&s_kinds[kind], unit);
     if (factor == 0)
         return QUANTITY_NO_UNIT;
-    too_large |= __builtin_mul_overflow (number, factor, &number);
-    if (too_large || __builtin_mul_overflow (part, factor, &rest))
+    too_large |= ckd_mul (&number, number, factor);
+    if (too_large || ckd_mul (&rest, part, factor))
         return QUANTITY_TOO_LARGE;
     if (rest % whole)
         return QUANTITY_NOT_WHOLE;
-    if (__builtin_add_overflow (number, rest / whole, &number))
+    if (ckd_add (&number, number, rest / whole))
         return QUANTITY_TOO_LARGE;
     *value = number;
     return QUANTITY_OK;

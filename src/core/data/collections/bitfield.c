@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "bitfield.h"
 
+#include <stdckdint.h>
 #include <stdlib.h>
 
 #include "base/mem.h"
@@ -204,7 +205,7 @@ static bool
 s_calculate (const s_step_t *step, int64_t old, int64_t *result)
 {
     int64_t maximum = s_maximum (step), minimum = step->is_signed ? -maximum - 1 : 0;
-    bool overflowed = __builtin_add_overflow (step->action == S_SET ? 0 : old, step->operand, result);
+    bool overflowed = ckd_add (result, step->action == S_SET ? 0 : old, step->operand);
     if (!overflowed && *result >= minimum && *result <= maximum)
         return true;
     //  For Redis, a negative number in an unsigned SET is a very large one

@@ -6,6 +6,7 @@
 //      payload of a set  = member
 //  SPDX-License-Identifier: MPL-2.0
 #include <math.h>
+#include <stdckdint.h>
 #include <stdio.h>
 
 #include "base/text/decimal.h"
@@ -173,7 +174,7 @@ hash_increment (collection_op_t *op)
         return;
     if (s_find (op->pages, op->args[0], &place) && !word_int (place.value, &number))
         op_mismatch (op, "hash value is not an integer");
-    else if (__builtin_add_overflow (number, delta, &number))
+    else if (ckd_add (&number, number, delta))
         op_refuse (op, REFUSAL_INTEGER_OVERFLOW, NULL);
     else if (s_store (op->pages, &place, op->args[0], bytes_of (text, decimal_print_int (number, text))))
         wire_add_int (op->reply, number);

@@ -1,5 +1,6 @@
 //  cmd_expire: sets and reads the TTL of keys.
 //  SPDX-License-Identifier: MPL-2.0
+#include <stdckdint.h>
 #include <stdio.h>
 #include <zgrid_error.h>
 
@@ -139,7 +140,7 @@ s_left (redis_request_t *request, const reply_t *reply, uint64_t mark)
         if (mark & S_WHEN && meta_decode (reply->meta, &meta) && meta.given & META_at)
             left = meta.at > INT64_MAX ? INT64_MAX : (int64_t) meta.at;
         else if (mark & S_WHEN)
-            left = __builtin_add_overflow (left, request_moment (request).wall, &left) ? INT64_MAX : left;
+            left = ckd_add (&left, left, request_moment (request).wall) ? INT64_MAX : left;
         request_int (request, mark & S_SECONDS ? left / 1000 + (left % 1000 >= 500) : left);
     }
 }

@@ -1,6 +1,7 @@
 //  cmd_string: string values: GET, SET and their variants, substrings.
 //  SPDX-License-Identifier: MPL-2.0
 #include <ctype.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -189,7 +190,7 @@ s_time (redis_request_t *request, bytes_t word, option_set_t unit, options_t *op
     if (!word_int (word, &time))
         return request_fail_integer (request);
     milliseconds = time;
-    if (time <= 0 || (seconds && __builtin_mul_overflow (time, INT64_C (1000), &milliseconds))
+    if (time <= 0 || (seconds && ckd_mul (&milliseconds, time, INT64_C (1000)))
         || (relative && milliseconds > INT64_MAX - wall))
         return s_fail_expire (request);
     options->given |= unit;

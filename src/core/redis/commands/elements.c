@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 #include <math.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <zgrid_error.h>
 
@@ -192,7 +193,7 @@ elements_check_buffer (redis_request_t *request, const buf_t *buffer)
 static bool
 s_count_appended (elements_t *self, uint32_t count)
 {
-    self->values.failed |= __builtin_add_overflow (self->count, count, &self->count);
+    self->values.failed |= ckd_add (&self->count, self->count, count);
     return elements_check_buffer (self->request, &self->values);
 }
 

@@ -3,6 +3,7 @@
 //  (optimistic.h).
 //  SPDX-License-Identifier: MPL-2.0
 
+#include <stdckdint.h>
 #include <zgrid_error.h>
 
 #include "protocol/slot.h"
@@ -94,7 +95,7 @@ s_change (redis_request_t *request, int64_t left, grid_request_t *record, option
                     && bytes_equal (request_arg (request, way->argv + 2), bytes_str ("0")));
     if (change == SCRIPT_EXPIRE)
         time = time > INT64_MAX / 1000 ? INT64_MAX : time < 0 ? 0 : time * 1000;
-    if (adds && __builtin_add_overflow (time, left, &time))
+    if (adds && ckd_add (&time, time, left))
         time = INT64_MAX;
     record->op = OP_PEXPIRE;
     record->value = value_int (time);

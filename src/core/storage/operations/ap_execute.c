@@ -3,6 +3,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "ap_execute.h"
 
+#include <stdckdint.h>
+
 #include "storage/writes/op_context.h"
 #include "storage/ap/ap_impl.h"
 #include "scan_page.h"
@@ -146,7 +148,7 @@ static unsigned
 s_ends (const s_run_t *run, option_set_t given, uint64_t time, uint64_t *ends, bool *past)
 {
     *past = false;
-    if (given & (OPT_ex | OPT_exat) && __builtin_mul_overflow (time, UINT64_C (1000), &time))
+    if (given & (OPT_ex | OPT_exat) && ckd_mul (&time, time, UINT64_C (1000)))
         time = UINT64_MAX;
     if (given & (OPT_exat | OPT_pxat)) {
         *past = time <= run->wall;

@@ -1,6 +1,7 @@
 //  op_number: counters. They are stored as decimal text, as PUT would store them.
 //  SPDX-License-Identifier: MPL-2.0
 #include <math.h>
+#include <stdckdint.h>
 #include <stdio.h>
 
 #include "base/text/decimal.h"
@@ -48,8 +49,8 @@ op_incr (op_context_t *call)
         s_wrong_type (call, "the value is not a 64-bit integer");
         return;
     }
-    bool over = call->request->op == OP_DECR ? __builtin_sub_overflow (number, delta, &number)
-                                             : __builtin_add_overflow (number, delta, &number);
+    bool over = call->request->op == OP_DECR ? ckd_sub (&number, number, delta)
+                                             : ckd_add (&number, number, delta);
     if (over) {
         call_refuse (call, ZGRID_OVERFLOW, "the result does not fit in 64 bits");
         return;

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "call.h"
 
+#include <stdckdint.h>
 #include <stdio.h>
 
 #include "base/text/args.h"
@@ -162,7 +163,7 @@ call_deadline (op_context_t *call, uint64_t otherwise, uint64_t *deadline, bool 
     *deadline = otherwise;
     if (!(options->given & (OPT_ex | OPT_px | OPT_exat | OPT_pxat)))
         return true;
-    if (options->given & (OPT_ex | OPT_exat) && __builtin_mul_overflow (time, UINT64_C (1000), &time))
+    if (options->given & (OPT_ex | OPT_exat) && ckd_mul (&time, time, UINT64_C (1000)))
         time = UINT64_MAX;
     if (options->given & (OPT_exat | OPT_pxat)) {
         if (time <= call->moment.wall) {
