@@ -6,7 +6,7 @@
 set -e
 . "$(dirname "$0")/steps.sh"
 root=$(realpath -m "${1:?usage: arm64-root.sh DIRECTORY}")
-packages="$(build_packages | tr ' ' '\n' | grep -e '-dev$' | paste -sd ' ') check"
+packages="$(build_packages | tr ' ' '\n' | grep -e '-dev$' | paste -sd ' ') check libgcc-12-dev"
 [ "$(cat "$root/installed" 2> /dev/null)" != "$packages" ] || exit 0
 
 arm64_apt ()

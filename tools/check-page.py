@@ -1,12 +1,10 @@
 #!/usr/bin/python3 -B
 """check-page: what can be said of the page for browsers without one: it is small, loads nothing, writes no HTML from
-text, its colours can be told from their ground, its policy fits its script, and the types of the script are right
+text, its colours can be told from their ground, site.c can inline its parts, and the types of the script are right
 (tsc, where it is installed).
 
 SPDX-License-Identifier: MPL-2.0
 """
-import base64
-import hashlib
 import os
 import re
 import shutil
@@ -52,28 +50,16 @@ def colours(style):
                 check(found >= 1.8, "%s on %s: a contrast of %.1f" % (scheme[name], scheme[ground], found))
 
 
-def embedded():
-    """The page as the build embeds it, and its policy."""
-    tool = os.path.join(os.environ.get("srcdir", "."), "tools", "embed-page.sh")
-    source = subprocess.check_output(["sh", tool, FOLDER, "overview"], text=True)
-    policy = "".join(re.findall(r'"(.*?)"', source.partition("static")[0]))
-    page = bytes(int(byte) for byte in re.findall(r"\d+", source.partition("{")[2]))
-    return page, policy
-
-
 def main():
     parts = {}
     for end in ("html", "css", "js"):
         with open(os.path.join(FOLDER, "overview." + end), encoding="utf-8") as file:
             parts[end] = file.read()
-    page, policy = embedded()
+    page = "".join(parts.values()).encode()
     check(len(page) < SIZE_MAX, "the page has %d bytes" % len(page))
-    for end, tag, directive in (("css", "style", "style-src"), ("js", "script", "script-src")):
-        text = re.search(b"<%s>(.*?)</%s>" % (tag.encode(), tag.encode()), page, re.S)
-        check(text and text[1].decode() == "\n" + parts[end], "overview.%s is not in the page" % end)
-        checksum = base64.b64encode(hashlib.sha256(text[1]).digest()).decode()
-        check("%s 'sha256-%s';" % (directive, checksum) in policy, "the policy does not allow the %s" % tag)
-    check(not re.search(r"unsafe|\*|https?:", policy), "the policy is too wide: " + policy)
+    for link in '<link rel="stylesheet" href="overview.css">', '<script src="overview.js"></script>':
+        check(parts["html"].count(link) == 1, "site.c expects overview.html to have exactly one " + link)
+    check(not re.search("</(script|style)", parts["css"] + parts["js"], re.I), "a closing tag would end the inlined file early")
     outside = re.findall(r"""(?:src|href)="(?!/|data:|overview\.)[^"]*"|url\(|@import|https?://(?!www\.w3\.org/2000/svg)""",
                          page.decode())
     check(not outside, "it loads from elsewhere: %s" % outside)

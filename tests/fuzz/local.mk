@@ -213,7 +213,7 @@ tests_fuzz_libshared_a_SOURCES = $(INSPECT) tests/lib/rig.c tests/lib/rig.h \
     tests/fuzz/scenario.c tests/fuzz/scenario.h tests/fuzz/scenario_mutate.c \
     tests/fuzz/tamper.c tests/fuzz/tamper.h tests/fuzz/workload.c tests/fuzz/workload.h \
     src/cmd/transfer/input_csv.c src/cmd/transfer/input_elements.c src/cmd/transfer/input_entry.c \
-    src/cmd/transfer/input_json.c src/cmd/transfer/input_settings.c src/cmd/transfer/input_tsv.c \
+    src/cmd/transfer/input_json.c src/cmd/transfer/input_tsv.c \
     src/cmd/zgrid/command_line/input_lines.c
 
 FUZZ_TARGETS += csv

@@ -264,8 +264,8 @@ TEST (a_file_is_read_as_any_editor_saves_it)
     ck_assert_str_eq (settings_text (s_settings, SETTING_node_name), "x");
     text = bytes_of (text.data + 2, text.size - 2);
     ck_assert_int_eq (settings_parse (s_settings, "z.conf", text, &s_why), ZGRID_MALFORMED);
-    ck_assert_str_eq (s_said (),
-                      "z.conf:1: the file looks like UTF-16 without a byte order mark: save it as UTF-8");
+    ck_assert_str_eq (s_said (), "z.conf:1: found a NUL byte: the file is not text, or is UTF-16 without a "
+                                 "byte order mark; save it as UTF-8");
     s_expect_mistake ("node\r\n\r\n    name = \xe2\x80\x9cshop\xe2\x80\x9d\r\n",
                       "z.conf:3: found a typographic quote; use a plain quote, or none");
     s_expect_mistake (
