@@ -9,7 +9,6 @@
 #include "base/hash_table.h"
 #include "base/mem.h"
 #include "base/timer_heap.h"
-#include "protocol/feature.h"
 #include "host/context.h"
 #include "router/forward.h"
 #include "protocol/wire.h"
@@ -35,7 +34,6 @@ typedef struct owner_connection {
     uint64_t retired_until;
     bool open; // The state of `client` after its last event
     bool was_open;
-    bool has_asked_for_progress;
     bool ready;
     uint64_t used;
     uint64_t since; // Time of the first message since the last one received; 0: none
@@ -55,7 +53,6 @@ struct owner_connections {
     LIST_HEAD (, owner_connection) unflushed;
     zmtp_client_t *current; // The one whose messages are being received
     uint64_t maintain_at;
-    bool uses_slices; // All members know slices
 };
 
 owner_connections_t *
@@ -254,21 +251,6 @@ owner_connections_progress_at (const owner_connections_t *self, node_id_t node, 
 }
 
 static void
-s_prepare_transfers (owner_connections_t *self, owner_connection_t *conn)
-{
-    if (!self->uses_slices)
-        return;
-    if (conn->actor != FORWARD_ROUTER)
-        zmtp_client_use_slices (conn->client);
-    //  Every release that knows slices also answers this PING, even if it sends no reports.
-    if (!conn->has_asked_for_progress && zmtp_client_state (conn->client) == ZMTP_CLIENT_OPEN) {
-        conn->has_asked_for_progress = true;
-        zmtp_client_ask_for_progress (conn->client);
-    }
-    s_flush_later (self, conn);
-}
-
-static void
 s_ping (owner_connections_t *self, owner_connection_t *conn)
 {
     buf_t body = BUF_INIT;
@@ -343,8 +325,10 @@ s_track_state (owner_connections_t *self, owner_connection_t *conn)
 {
     zmtp_client_state_t state = zmtp_client_state (conn->client);
     if (state == ZMTP_CLIENT_OPEN && !conn->open) {
-        conn->has_asked_for_progress = false;
-        s_prepare_transfers (self, conn);
+        if (conn->actor != FORWARD_ROUTER)
+            zmtp_client_use_slices (conn->client);
+        zmtp_client_ask_for_progress (conn->client);
+        s_flush_later (self, conn);
         s_ping (self, conn);
     }
     if (state == ZMTP_CLIENT_CLOSED)
@@ -447,7 +431,6 @@ void
 owner_connections_set_view (owner_connections_t *self, const view_t *before, const view_t *view)
 {
     size_t index = 0;
-    self->uses_slices = self->uses_slices || view->level >= FEATURE_SLICED_MESSAGES;
     for (owner_connection_t *conn = s_each (self, &index, NULL), *next; conn; conn = next) {
         next = s_each (self, &index, conn);
         const member_t *member = view_member (view, conn->node);
@@ -456,8 +439,6 @@ owner_connections_set_view (owner_connections_t *self, const view_t *before, con
         if (!member || (member->status == MEMBER_SUSPECT && !member->quarantined)
             || (was && member_starts (was) != member_starts (member)))
             s_close (self, conn);
-        else
-            s_prepare_transfers (self, conn);
     }
 }
 

@@ -61,7 +61,7 @@ typedef struct {
 //  Functions for pubsub_t
 
 static void
-s_send (xpub_socket_t *xpub, bytes_t topic, zmq_msg_t *body, bool pad)
+s_send (xpub_socket_t *xpub, bytes_t topic, zmq_msg_t *body)
 {
     zmq_msg_t copy;
     if (!xpub
@@ -70,7 +70,7 @@ s_send (xpub_socket_t *xpub, bytes_t topic, zmq_msg_t *body, bool pad)
         return;
     zmq_msg_init (&copy);
     if (zmq_msg_copy (&copy, body) == 0)
-        xpub_socket_send (xpub, topic, &copy, pad);
+        xpub_socket_send (xpub, topic, &copy);
 }
 
 //  For pubsub_port_t; arg is the actor.
@@ -83,13 +83,13 @@ pubsub_actor_send (void *arg, bytes_t topic, bytes_t body, bool here, bool membe
         return; // The numbers show the loss
     memcpy (zmq_msg_data (&message), body.data, body.size);
     if (here)
-        s_send (self->gateway, topic, &message, true);
+        s_send (self->gateway, topic, &message);
     if (here && !bytes_equal (topic, TALLY_TOPIC)) { // Reports name the channels of all users
-        s_send (self->local, topic, &message, true);
+        s_send (self->local, topic, &message);
         sub_server_send (self->clients, topic, body);
     }
     if (members)
-        s_send (self->members, topic, &message, pubsub_all_accept_large (self->pubsub));
+        s_send (self->members, topic, &message);
     zmq_msg_close (&message);
 }
 
@@ -418,7 +418,6 @@ pubsub_actor_make (pubsub_actor_t *self, const pubsub_actor_args_t *given, buf_t
         return false;
     pubsub_config_t config = { .node = given->node,
                                .message_max = given->message_max,
-                               .early_message_max = given->early_message_max,
                                .idle_max = given->names_max,
                                .lease = given->lease,
                                .sentinel_mode = given->sentinel_mode,

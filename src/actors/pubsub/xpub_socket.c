@@ -363,11 +363,11 @@ s_count_frames (xpub_socket_t *self, zmq_msg_t *topic, zmq_msg_t *body)
 
 //  Sending never blocks: a subscriber with a full queue loses the message.
 void
-xpub_socket_send (xpub_socket_t *self, bytes_t topic, zmq_msg_t *body, bool may_pad)
+xpub_socket_send (xpub_socket_t *self, bytes_t topic, zmq_msg_t *body)
 {
     zmq_msg_t first;
     uint64_t queued = inflight_bytes_bytes (self->queued);
-    if ((!may_pad && queued >= self->padding.limit) || zmq_msg_init_size (&first, topic.size) != 0) {
+    if (zmq_msg_init_size (&first, topic.size) != 0) {
         zmq_msg_close (body);
         return;
     }
@@ -378,7 +378,7 @@ xpub_socket_send (xpub_socket_t *self, bytes_t topic, zmq_msg_t *body, bool may_
     size_t size = topic.size + zmq_msg_size (body);
     if (s_count_frames (self, &first, body)) {
         s_send_frames (self, &first, body);
-        for (uint64_t left = may_pad ? queue_padding_count (&self->padding, queued, size) : 0; left; left--) {
+        for (uint64_t left = queue_padding_count (&self->padding, queued, size); left; left--) {
             zmq_msg_t empty;
             zmq_msg_init (&empty);
             s_send_frames (self, &first, &empty);

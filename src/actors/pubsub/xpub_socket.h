@@ -61,9 +61,8 @@ bool
 bool
     xpub_socket_watch (xpub_socket_t *self, uint64_t now);
 
-//  Sends a message to the topic's subscribers; takes over the body. `may_pad` says whether all of them
-//  accept padding (queue_padding.h). If not, they share one limit.
+//  Sends a message to the topic's subscribers; takes over the body.
 void
-    xpub_socket_send (xpub_socket_t *self, bytes_t topic, zmq_msg_t *body, bool may_pad);
+    xpub_socket_send (xpub_socket_t *self, bytes_t topic, zmq_msg_t *body);
 
 #endif

@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "router_impl.h"
 
-#include "protocol/feature.h"
 #include "router/member_request.h"
 
 #define S_TIMEOUT_MS 2000
@@ -36,10 +35,9 @@ s_encode (const router_t *self, const client_msg_t *arrival, const request_t *re
     //  The dashboard shows the reply to its own users
     bool is_proxy = proxy_route_connection (arrival->route).size != CONN_ID_SIZE;
     bool is_user = arrival->user && arrival->user != &user_member;
-    bool names_user = is_user && forward_view (self->forward)->level >= FEATURE_RELAYED_USERS;
     wire_begin (body);
-    member_request_encode (request, id, bytes_str (names_user ? arrival->user->name : ""),
-                           is_proxy || is_user, body);
+    member_request_encode (request, id, bytes_str (is_user ? arrival->user->name : ""), is_proxy || is_user,
+                           body);
 }
 
 const user_t *

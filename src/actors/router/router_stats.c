@@ -7,7 +7,6 @@
 #include "actors/runtime/process_info.h"
 #include "redis/connection/command_stats.h"
 #include "monitoring/statistics/stats.h"
-#include "protocol/feature.h"
 #include "router/member_request.h"
 
 #define S_TIMEOUT_MS 5000
@@ -162,16 +161,11 @@ s_describe_process (router_t *self, group_t *group, uint64_t id)
 
 //  Storage actors leave out the rows that the client may not see, so the request has to name its user.
 static void
-s_encode_for_viewer (router_t *self, const client_msg_t *arrival, const request_t *request,
-                     const stats_request_t *report, buf_t *body)
+s_encode_for_viewer (router_t *self, const client_msg_t *arrival, const request_t *request, buf_t *body)
 {
     bool is_named;
     const user_t *user = router_acting_user (self, arrival, request, &is_named);
     const char *name = user && user != &user_member ? user->name : "";
-    //  At older levels, members relay a user's request without its name.
-    if (user == &user_member && report->is_relayed
-        && forward_view (self->forward)->level < FEATURE_RELAYED_USERS)
-        name = AUDIT_ANONYMOUS;
     member_request_encode (request, request->id, bytes_str (name), true, body);
 }
 
@@ -186,7 +180,7 @@ s_ask_storages (router_t *self, group_t *group, const client_msg_t *arrival, con
     buf_t body = BUF_INIT;
     wire_begin (&body);
     if (stats_table_is_filtered (report->which))
-        s_encode_for_viewer (self, arrival, request, report, &body);
+        s_encode_for_viewer (self, arrival, request, &body);
     else
         buf_add (&body, request->raw.data, request->raw.size);
     ticket_t *ticket = body.failed ? NULL

@@ -4,7 +4,6 @@
 
 #include <sys/random.h>
 #include "monitoring/statistics/stats.h"
-#include "protocol/feature.h"
 
 void
 node_info_stats (const node_info_t *info, const stats_t *sum, const stats_t *parts, uint32_t part_count,
@@ -99,7 +98,7 @@ s_list_protected (const view_t *view, const user_t *user, buf_t *names)
 static bool
 s_wants_send_times (const view_t *view)
 {
-    for (uint32_t at = 0; view && view->level >= FEATURE_SEND_TIMES && at < view->maps_count; at++)
+    for (uint32_t at = 0; view && at < view->maps_count; at++)
         if (view->maps[at].mode == MAP_AP)
             return true;
     return false;

@@ -40,7 +40,7 @@ message_next (mp_reader_t *reader, message_t *message, bool *broken)
 }
 
 unsigned
-message_check (const request_t *request, message_limits_t limits, bool own, const char **why)
+message_check (const request_t *request, uint64_t message_max, bool own, const char **why)
 {
     *why = request->fault;
     if (request->faulty)
@@ -48,20 +48,14 @@ message_check (const request_t *request, message_limits_t limits, bool own, cons
     *why = "the channel name must be 1 to 4,096 bytes long, with no NUL bytes";
     if (!request->has_key || !topic_name_valid (request->key))
         return ZGRID_MALFORMED;
-    *why = TOPIC_TOO_EARLY;
-    if (limits.needs_short_channels && request->key.size > TOPIC_SHORT_NAME_MAX)
-        return ZGRID_MALFORMED;
     *why = "the message is longer than pubsub.message_max";
     if (request->value.kind == VALUE_ATTACHED)
         return ZGRID_TOOBIG;
-    if (request->value.kind == VALUE_BYTES && request->value.bytes.size > limits.message_max)
+    if (request->value.kind == VALUE_BYTES && request->value.bytes.size > message_max)
         return ZGRID_TOOBIG;
     *why = "the message must be a byte string";
     if (request->value.kind != VALUE_BYTES)
         return ZGRID_MALFORMED;
-    *why = "messages are limited to 64 KiB until you run 'zgrid upgrade finish' or set pubsub.message_max";
-    if (limits.early_message_max && request->value.bytes.size > limits.early_message_max)
-        return ZGRID_TOOBIG;
     *why = "channels that start with " PUBSUB_OWN " are reserved for the server";
     size_t size = strlen (PUBSUB_OWN);
     if (!own && request->key.size >= size && memcmp (request->key.data, PUBSUB_OWN, size) == 0)

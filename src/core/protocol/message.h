@@ -31,14 +31,8 @@ bool
 bool
     message_next (mp_reader_t *reader, message_t *message, bool *broken);
 
-typedef struct {
-    uint64_t message_max;
-    uint64_t early_message_max; // An additional limit during an upgrade, or 0
-    bool needs_short_channels;  // The cluster lacks FEATURE_LONG_CHANNELS
-} message_limits_t;
-
 //  Validates a PUBLISH, and returns its status. `own` means that the server itself publishes.
 unsigned
-message_check (const request_t *request, message_limits_t limits, bool own, const char **why);
+message_check (const request_t *request, uint64_t message_max, bool own, const char **why);
 
 #endif

@@ -38,7 +38,7 @@ bool
 op_options_ignore (unsigned op, options_t *options, option_set_t unused, const char **why)
 {
     static _Thread_local char s_why[WIRE_ERROR_MAX];
-    //  The C client of release 0.3 lists newttl in `must` even if a program reuses its options for a read.
+    //  A client may list newttl in `must` even for a read, if the program reuses the options of a write.
     option_set_t required = options->given & OPT_must ? options->required & ~OPT_newttl : 0;
     unused &= options->given;
     option_set_t refused = unused & (op_options[op].refused | required);

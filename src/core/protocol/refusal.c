@@ -26,7 +26,7 @@ refusal_text (refusal_t self)
     size_t at = 0;
     while (at < S_COUNT && s_refusals[at].reason != self)
         at++;
-    assert (at < S_COUNT);
+    assert (at < S_COUNT && s_refusals[at].text);
     return s_refusals[at].text;
 }
 
@@ -35,7 +35,8 @@ refusal_from_text (unsigned status, bytes_t text)
 {
     uint64_t steps = 0;
     for (size_t at = 0; at < S_COUNT; at++)
-        if (s_refusals[at].status == status && glob_match (bytes_str (s_refusals[at].text), text, &steps))
+        if (s_refusals[at].status == status && s_refusals[at].text
+            && glob_match (bytes_str (s_refusals[at].text), text, &steps))
             return s_refusals[at].reason;
     return REFUSAL_NONE;
 }
@@ -51,11 +52,7 @@ s_fits (refusal_t reason, unsigned status)
 refusal_t
 refusal_from_meta (unsigned status, const meta_t *meta)
 {
-    if (meta->given & META_refusal)
-        return s_fits (meta->refusal, status) ? meta->refusal : REFUSAL_NONE;
-    if (meta->given & META_claimed && status == ZGRID_LOCKED) // Release 0.6 has a flag for this one reason
-        return REFUSAL_CLAIMED;
-    return meta->given & META_error ? refusal_from_text (status, meta->error) : REFUSAL_NONE;
+    return meta->given & META_refusal && s_fits (meta->refusal, status) ? meta->refusal : REFUSAL_NONE;
 }
 
 refusal_t

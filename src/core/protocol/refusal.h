@@ -1,5 +1,5 @@
 //  refusal: the typed reason of an error, for code that must tell apart two errors with the same status.
-//  The text of an error is for people. This module alone reads it, to find the reason of an older member.
+//  The text of an error is only for people.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef REFUSAL_H_INCLUDED
 #define REFUSAL_H_INCLUDED
@@ -44,7 +44,7 @@ refusal_text (refusal_t self);
 refusal_t
 refusal_from_text (unsigned status, bytes_t text);
 
-//  The reason of a reply from any release, given its decoded meta.
+//  The reason of a reply, given its decoded meta.
 refusal_t
 refusal_from_meta (unsigned status, const meta_t *meta);
 

@@ -12,7 +12,7 @@
 #include "base/buf.h"
 
 #define TOPIC_NAME_MAX 4096                 // Bytes
-#define TOPIC_SHORT_NAME_MAX 255            // For native subscribers, and below FEATURE_LONG_CHANNELS
+#define TOPIC_SHORT_NAME_MAX 255            // For native subscribers
 #define TOPIC_SIZE_MAX (TOPIC_NAME_MAX + 2) // Bytes of the whole topic
 #define TOPIC_TOO_EARLY "channel names of more than 255 bytes need format level 5; run `zgrid upgrade finish`"
 

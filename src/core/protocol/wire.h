@@ -292,7 +292,7 @@ enum {
     META_reason = 1u << 14,
     META_clock = 1u << 16,
     META_refusal = 1u << 17,
-    META_claimed = 1u << 15, // Accompanies REFUSAL_CLAIMED, for routers of release 0.6
+    META_claimed = 1u << 15, // Accompanies REFUSAL_CLAIMED
     META_park = 1u << 12 // TRYAGAIN: the request may be repeated at once with the option `park`
 };
 

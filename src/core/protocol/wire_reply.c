@@ -337,7 +337,7 @@ wire_next_reply (mp_reader_t *reader, reply_t *reply)
     return WIRE_RECORD;
 }
 
-//  A number that is too large for this release stands for no particular reason.
+//  A number that does not fit into meta_t stands for no particular reason.
 static bool
 s_read_refusal (mp_reader_t *reader, meta_t *meta)
 {

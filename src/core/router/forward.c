@@ -6,7 +6,6 @@
 #include <sys/param.h>
 
 #include "forward_impl.h"
-#include "protocol/feature.h"
 #include "protocol/op_options.h"
 #include "base/mem.h"
 #include "split.h"
@@ -280,9 +279,6 @@ forward_set_view (forward_t *self, view_t **view_p)
         view_destroy (&view);
         return;
     }
-    //  A member that has left is sent its last view at level 1, but it still forwards for its clients.
-    if (self->view && self->view->level > view->level)
-        view->level = self->view->level;
     view_destroy (&self->view);
     self->view = view;
     self->alone = view->members_count == 1 && view->members[0].id == self->config.self && self->targets_count;
@@ -404,14 +400,6 @@ forward_record (forward_t *self, group_t *group, const request_t *request, const
     const char *fault = s_fault (self, group, request, options);
     if (fault) {
         group_reply_error (group, request->id, ZGRID_MALFORMED, fault);
-        return true;
-    }
-    //  An older member would ignore the option, and its keys would be taken for versions.
-    if (request->op == OP_SCAN && (options->given & OPT_withversions)
-        && self->view->level < FEATURE_SCAN_VERSIONS) {
-        group_reply_error (
-            group, request->id, ZGRID_BADOP,
-            "the option withversions needs release 0.7; upgrade all members and run `zgrid upgrade finish`");
         return true;
     }
     if (request->op == OP_CHANGES) {

@@ -26,13 +26,13 @@ record_set_id (forward_t *self, forward_record_t *record, uint64_t id)
 }
 
 void
-body_begin (forward_t *self, const target_t *target, bool is_mixed)
+body_begin (forward_t *self, bool is_mixed)
 {
     static const options_t split = { .given = OPT_split };
     buf_reset (&self->body);
     wire_begin (&self->body);
     //  No client should wait for another one's commit.
-    if (is_mixed && (target->node == self->config.self || self->view->level >= FEATURE_SPLIT_REPLIES))
+    if (is_mixed)
         wire_request (&self->body, S_WITH_ID, OP_WITH, bytes_of (NULL, 0), NULL, NULL, &split);
 }
 

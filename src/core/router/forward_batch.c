@@ -428,7 +428,7 @@ s_send (forward_t *self, forward_batch_t *batch, uint64_t now)
     if (age >= s_lifetime (self)
         || (self->port.ready && !self->port.ready (self->port.arg, target->node, target->actor)))
         return false;
-    body_begin (self, target, batch->pending > 1);
+    body_begin (self, batch->pending > 1);
     if (!buf_reserve (&self->body, batch->data.size + (size_t) batch->count * S_ITEM_OVERHEAD))
         return false;
     self->last_number += batch->count;

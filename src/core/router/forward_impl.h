@@ -505,7 +505,7 @@ uint64_t
 record_transfer_until (const forward_t *self, const forward_record_t *record);
 //  Starts self->body. is_mixed: its requests may come from several clients.
 void
-body_begin (forward_t *self, const target_t *target, bool is_mixed);
+body_begin (forward_t *self, bool is_mixed);
 //  Sends or executes self->body, through the member `detour` unless that is 0. False: nothing was sent.
 bool
 body_send (forward_t *self, const target_t *target, node_id_t detour, uint64_t mark, bool is_slow);

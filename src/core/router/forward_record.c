@@ -10,7 +10,6 @@
 #include "protocol/wire_impl.h"
 #include "protocol/zmtp/zmtp_slices.h"
 #include "base/fault_rules.h"
-#include "protocol/feature.h"
 
 #define S_BYTES_HEAD 5   // The type and the length of an inserted value
 #define S_SMALL_MAX 2048 // Larger records use malloc, because nothing trims the router's slab allocator
@@ -185,10 +184,9 @@ s_insert_value (uint8_t *to, bytes_t value)
 
 //  Forwards the origin that the router has determined, in place of any that the client has sent.
 static void
-s_add_origin (const forward_t *self, const options_t *options, forward_record_t *record, buf_t *pairs)
+s_add_origin (const options_t *options, forward_record_t *record, buf_t *pairs)
 {
-    if (!(options->given & OPT_origin) || !op_has_trait (record->op, TRAIT_ORIGIN)
-        || self->view->level < FEATURE_HOLDERS)
+    if (!(options->given & OPT_origin) || !op_has_trait (record->op, TRAIT_ORIGIN))
         return;
     size_t before = pairs->size;
     wire_add_text (pairs, "origin");
@@ -233,7 +231,7 @@ record_new (forward_t *self, group_t *group, const request_t *request, const opt
     if (attached)
         made.elements_size += S_BYTES_HEAD + attachments[request->value.integer].size;
     made.pair_count = s_copy_pairs (request->options, &made, rest);
-    s_add_origin (self, options, &made, rest);
+    s_add_origin (options, &made, rest);
     made.pairs_size = rest->size;
     size_t size = made.elements_size + made.pairs_size;
     //  Later records of its queue wait for one that is marked `again`, so none of them can pass it.
@@ -373,7 +371,7 @@ s_fits_run (const forward_record_t *record)
 //  True if a record may be sent while earlier ones, all active, have no reply. One that is being retried
 //  blocks all whose order matters.
 static bool
-s_may_send (const forward_t *self, const partition_queue_t *order, forward_record_t *record)
+s_may_send (const partition_queue_t *order, forward_record_t *record)
 {
     if (order->active >= ORDER_ACTIVE_MAX)
         return false;
@@ -384,8 +382,8 @@ s_may_send (const forward_t *self, const partition_queue_t *order, forward_recor
         if (!nearest && s_collide (before, record) && !(LEFT_OUT (run_reads_last) && !before->write))
             nearest = before;
     }
-    record->follows = nearest && self->view->level >= FEATURE_RUNS && nearest->write && s_fits_run (nearest)
-                      && s_fits_run (record) && !record->is_large;
+    record->follows = nearest && nearest->write && s_fits_run (nearest) && s_fits_run (record)
+                      && !record->is_large;
     return !nearest || record->follows;
 }
 
@@ -432,7 +430,7 @@ static void
 s_activate (forward_t *self, partition_queue_t *order)
 {
     forward_record_t *record = order->waiting;
-    while (record && s_may_send (self, order, record)) {
+    while (record && s_may_send (order, record)) {
         forward_record_t *next = TAILQ_NEXT (record, in_order);
         record_due (self, record);
         if (record->policy.blocks)

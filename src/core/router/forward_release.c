@@ -5,16 +5,13 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "forward_impl.h"
 
-#include "protocol/feature.h"
-
 #define S_DELAY_MS 10 // A busy session sends its next write sooner, which saves the extra log entry
 
 void
 release_note_result (forward_t *self, router_session_t *own, size_t size, uint64_t now)
 {
     own->delivered += size;
-    if (own->delivered > SESSION_RESULT_MAX && !self->release_at
-        && self->view->level >= FEATURE_WHOLE_RESULTS)
+    if (own->delivered > SESSION_RESULT_MAX && !self->release_at)
         self->release_at = now + S_DELAY_MS;
 }
 

@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "forward_impl.h"
 #include "base/mem.h"
-#include "protocol/feature.h"
 #include "protocol/security/audit.h"
 #include "protocol/wire_impl.h"
 
@@ -159,7 +158,7 @@ s_after (const forward_record_t *record, const forward_record_t *predecessor)
 static uint64_t
 s_send_time (const forward_t *self, const forward_record_t *record)
 {
-    if (record->served_by != SERVED_BY_ANY || !record->write || self->view->level < FEATURE_SEND_TIMES)
+    if (record->served_by != SERVED_BY_ANY || !record->write)
         return 0;
     return record->delayed_since ? record->delayed_since : self->wall;
 }
@@ -234,7 +233,7 @@ s_fill (forward_t *self, const target_t *target, bool relayed, uint64_t now, boo
 {
     forward_record_t *last = NULL, *record = TAILQ_FIRST (&target->due);
     uint32_t count = 0, scripts = 0;
-    body_begin (self, target,
+    body_begin (self,
                 (record->mark == 0 || s_is_decision (record)) && TAILQ_NEXT (record, in_due) && !relayed);
     TAILQ_FOREACH (record, &target->due, in_due) {
         uint64_t size = record->elements_size + record->pairs_size + 128;
@@ -346,7 +345,7 @@ s_send_target (forward_t *self, target_t *target, uint64_t now)
 {
     node_id_t detour = 0;
     if (self->port.ready && !self->port.ready (self->port.arg, target->node, target->actor)) {
-        if (self->port.detour && self->view->level >= FEATURE_QUARANTINE)
+        if (self->port.detour)
             detour = self->port.detour (self->port.arg, target->node);
         s_keep (self, target, detour != 0, now);
     }

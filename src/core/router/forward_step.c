@@ -1,7 +1,6 @@
 //  forward_step: forwards the steps of the router's own transactions. Each step has a group to itself, which
 //  holds the reply until it is taken, so that a lack of memory cannot leave a step unanswered.
 //  SPDX-License-Identifier: MPL-2.0
-#include "protocol/feature.h"
 #include "forward_impl.h"
 
 //  ZeroMQ reserves routing IDs that begin with a zero byte.
@@ -56,8 +55,7 @@ bool
 forward_ask_size (forward_t *self, const forward_size_ask_t *ask, uint64_t now)
 {
     static const options_t with_leases = { .given = OPT_nodes };
-    bool counts_leases = self->view->level >= FEATURE_MAP_REVERT
-                         && view_map (self->view, ask->map)->mode == MAP_CP;
+    bool counts_leases = view_map (self->view, ask->map)->mode == MAP_CP;
     const commit_ask_t size = { .op = OP_SIZE,
                                 .value = value_nil (),
                                 .options = counts_leases ? &with_leases : NULL,

@@ -784,7 +784,7 @@ s_open_watcher (forward_t *self, const request_t *request, const options_t *opti
     bool opens = request->value.kind == VALUE_NIL;
     watch_cursor_t *cursor = NULL;
     watch_resume_t resume = { .flags = 0 };
-    option_set_t poll_options = watch_request_poll_options (self->view, options);
+    option_set_t poll_options = watch_request_poll_options (options);
     *watcher_p = opens ? NULL : s_find_idle (self, request->map, request->value.bytes, poll_options);
     if (*watcher_p) {
         unsigned status = watch_request_check_filter (request, options, &(*watcher_p)->source.filter, why);
@@ -798,7 +798,7 @@ s_open_watcher (forward_t *self, const request_t *request, const options_t *opti
     }
     unsigned status = watch_request_make_cursor (self->view, request, options, &cursor, &resume, why);
     if (status == ZGRID_OK && !opens)
-        status = watch_request_check_resume (self->view, &resume, poll_options, why);
+        status = watch_request_check_resume (&resume, poll_options, why);
     watch_commits_t commits = { .gate = NULL };
     if (status == ZGRID_OK && (poll_options & OPT_commits)
         && !watch_commits_open (self, &commits, cursor, &resume, poll_options))

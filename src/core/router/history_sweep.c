@@ -3,7 +3,6 @@
 #include "history_sweep.h"
 
 #include "base/fault_rules.h"
-#include "protocol/feature.h"
 #include "forward_impl.h"
 
 #define S_RETRY_MS 5000
@@ -96,7 +95,7 @@ history_sweep_turn (forward_t *self, uint64_t now)
     history_sweep_t *sweep = &self->watchers.sweep;
     if (now < sweep->due_at || sweep->record)
         return;
-    if (!sweep->due_at || !self->view || self->view->level < FEATURE_HISTORY_END) {
+    if (!sweep->due_at || !self->view) {
         s_stop (sweep, now + HISTORY_SWEEP_INTERVAL_MS);
         return;
     }

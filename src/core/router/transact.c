@@ -4,7 +4,6 @@
 
 #include "base/mem.h"
 #include "base/timer_heap.h"
-#include "protocol/feature.h"
 #include "protocol/status.h"
 #include "storage/intent_monitor.h"
 #include "transact_check.h"
@@ -116,14 +115,13 @@ static void
 s_describe_job (const transact_check_t *check, const options_t *options, committer_job_t *job)
 {
     commit_request_t *request = &job->request;
-    bool may_share = check->view->level >= FEATURE_SHARED_COMMITS;
-    if (may_share && options->given & OPT_ticket) {
+    if (options->given & OPT_ticket) {
         request->options |= OPT_ticket;
         request->ticket = options->ticket;
     }
     request->mode = check->claims ? COMMIT_CLAIM : COMMIT_EXECUTE;
     request->brief = check->writes;
-    request->is_native = may_share && check->writes && check->spread;
+    request->is_native = check->writes && check->spread;
     //  A single EXEC holds no locks, so nothing is gained by waiting. A claimant has already waited.
     job->queues = check->spread && !request->ticket;
     job->home = check->partition - 1;

@@ -4,7 +4,6 @@
 #ifndef TRANSACT_H_INCLUDED
 #define TRANSACT_H_INCLUDED
 
-#include "protocol/released_features.h"
 #include "router/transactions/committer.h"
 #include "forward.h"
 #include "handoff.h"

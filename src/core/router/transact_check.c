@@ -6,7 +6,6 @@
 #include <stdio.h>
 
 #include "base/key_index.h"
-#include "protocol/feature.h"
 #include "data/collections/job_list.h"
 #include "data/collections/collection_impl.h"
 #include "protocol/queue_keys.h"
@@ -55,17 +54,17 @@ s_check_ttl (transact_check_t *check, const options_t *options)
 }
 
 //  A trial must predict the real execution, so a command may not depend on chance or on the clock.
-static bool
-s_is_predictable (transact_check_t *check, const collection_op_t *op)
+static void
+s_check_predictable (transact_check_t *check, const collection_op_t *op)
 {
     collection_command_id_t id = (collection_command_id_t) (op->command - collection_commands);
     if (id == COLLECTION_XADD) {
         uint32_t at = stream_id_position (op->args, op->count);
         *(at < op->count && bytes_is (op->args[at], "*") ? &check->has_clock_ids
                                                          : &check->has_given_ids) = true;
-        return !(check->has_clock_ids && check->has_given_ids)
-               || s_fail (check, ZGRID_MALFORMED,
-                          "in a transaction, either all XADDs use the ID * or none does");
+        if (check->has_clock_ids && check->has_given_ids)
+            s_fail (check, ZGRID_MALFORMED, "in a transaction, either all XADDs use the ID * or none does");
+        return;
     }
     bool is_allowed = op->command->type == COLLECTION_STREAM
                           ? id == COLLECTION_XDEL || id == COLLECTION_XTRIM || id == COLLECTION_XACK
@@ -75,7 +74,6 @@ s_is_predictable (transact_check_t *check, const collection_op_t *op)
         snprintf (check->why, sizeof check->why, "%s cannot be part of a transaction; send it separately",
                   op->command->name);
     }
-    return is_allowed;
 }
 
 static bool
@@ -92,8 +90,8 @@ s_check_update (transact_check_t *check, const request_t *record, const options_
     else if (intent_is_push (record))
         check->push_bytes += record->raw.size + S_PUSH_BYTES
                              + (uint64_t) op.count * (S_JOB_BYTES + record->map.size);
-    else if (s_is_predictable (check, &op))
-        check->has_new_records = true;
+    else
+        s_check_predictable (check, &op);
     buf_clear (&words);
     return !check->status;
 }
@@ -108,24 +106,22 @@ s_check_update (transact_check_t *check, const request_t *record, const options_
 
 static const struct {
     unsigned values; // A bit for each value_kind_t
-    bool is_new;
     option_set_t options;
     const char *usage;
 } s_forms[OP_LIMIT] = {
-    [OP_GET] = { S_NIL, false, OPT_watch | OPT_withttl, "no value, and only the options watch and withttl" },
-    [OP_EXISTS] = { S_NIL, true, OPT_watch, "no value, and only the option watch" },
-    [OP_QUERY] = { S_TREE, true, 0, "an array and no options" },
-    [OP_PUT] = { S_BYTES, false, OPT_TTLS | OPT_keepttl, "a bin or str value, and only TTL options" },
-    [OP_DEL] = { S_NIL, false, 0, "no value and no options" },
-    [OP_INCR] = { S_NUMBER | S_NIL, true, S_INCREMENT, S_INCREMENT_USAGE },
-    [OP_DECR] = { S_NUMBER | S_NIL, true, S_INCREMENT, S_INCREMENT_USAGE },
-    [OP_INCRBYFLOAT] = { S_NUMBER, true, S_INCREMENT, S_INCREMENT_USAGE },
-    [OP_UPDATE] = { S_TREE, false, S_TTL | OPT_queue | OPT_delay,
+    [OP_GET] = { S_NIL, OPT_watch | OPT_withttl, "no value, and only the options watch and withttl" },
+    [OP_EXISTS] = { S_NIL, OPT_watch, "no value, and only the option watch" },
+    [OP_QUERY] = { S_TREE, 0, "an array and no options" },
+    [OP_PUT] = { S_BYTES, OPT_TTLS | OPT_keepttl, "a bin or str value, and only TTL options" },
+    [OP_DEL] = { S_NIL, 0, "no value and no options" },
+    [OP_INCR] = { S_NUMBER | S_NIL, S_INCREMENT, S_INCREMENT_USAGE },
+    [OP_DECR] = { S_NUMBER | S_NIL, S_INCREMENT, S_INCREMENT_USAGE },
+    [OP_INCRBYFLOAT] = { S_NUMBER, S_INCREMENT, S_INCREMENT_USAGE },
+    [OP_UPDATE] = { S_TREE, S_TTL | OPT_queue | OPT_delay,
                     "an array, and only the options queue, delay, ex and px" },
-    [OP_ACK] = { S_BYTES, false, 0, "a receipt and no options" },
-    [OP_HELD] = { S_NUMBER, true, 0, "a token and no options" },
-    [OP_CLAIM] = { S_NUMBER | S_NIL, true, OPT_px | OPT_release,
-                   "an age, and only the options px and release" },
+    [OP_ACK] = { S_BYTES, 0, "a receipt and no options" },
+    [OP_HELD] = { S_NUMBER, 0, "a token and no options" },
+    [OP_CLAIM] = { S_NUMBER | S_NIL, OPT_px | OPT_release, "an age, and only the options px and release" },
 };
 
 static bool
@@ -140,7 +136,6 @@ s_check_record (transact_check_t *check, const request_t *record)
     check->writes = check->writes || info->writes;
     check->claims += record->op == OP_CLAIM;
     check->has_acks = check->has_acks || record->op == OP_ACK;
-    check->has_new_records = check->has_new_records || s_forms[record->op].is_new;
     if (!s_forms[record->op].usage || (check->reads && check->writes))
         return s_fail (check, ZGRID_MALFORMED,
                        "a transaction must contain either only PUT, DEL, increments, UPDATE and ACK, "
@@ -207,11 +202,8 @@ transact_check (transact_check_t *check, const request_t *request, commit_reques
 {
     mp_reader_t reader = mp_of (request->value.bytes);
     uint32_t parts;
-    const view_t *view = check->view;
-    if (!view || view->level < FEATURE_TRANSACT)
-        return s_fail (
-            check, ZGRID_BADOP,
-            "transactions need format level 3; upgrade all members and run 'zgrid upgrade finish'");
+    if (!check->view)
+        return s_fail (check, ZGRID_TRYAGAIN, "this node has not joined a cluster yet");
     if (request->value.kind != VALUE_TREE || !mp_array (&reader, &parts) || parts != 2
         || !intent_read_list (&reader, &commit->conditions) || !intent_read_list (&reader, &commit->records))
         return s_fail (check, ZGRID_MALFORMED, "the value must be an array of conditions and requests");
@@ -221,17 +213,9 @@ transact_check (transact_check_t *check, const request_t *request, commit_reques
     uint64_t size = commit->records.bytes.size + 2 * commit->conditions.bytes.size;
     if (size <= check->value_max && !s_check_lists (check, commit))
         return false;
-    if (check->has_new_records && view->level < FEATURE_SHARED_COMMITS)
-        return s_fail (check, ZGRID_BADOP,
-                       "increments, collections and named fences in transactions need release 0.5 on all "
-                       "members; then run `zgrid upgrade finish`");
     if (check->claims && (check->claims != commit->records.count || commit->conditions.count))
         return s_fail (check, ZGRID_MALFORMED, "a transaction with CLAIM must contain nothing else");
     commit->options |= check->has_acks ? OPT_acks : 0;
-    if ((check->push_bytes || commit->options) && view->level < FEATURE_JOBS)
-        return s_fail (check, ZGRID_BADOP,
-                       "queues and fences in transactions need release 0.4 on all members; "
-                       "then run `zgrid upgrade finish`");
     size += check->push_bytes > S_PUSH_SLACK ? check->push_bytes - S_PUSH_SLACK : 0;
     if (size <= check->value_max)
         return !check->push_bytes || s_check_queue_keys (check, commit, check->secret);

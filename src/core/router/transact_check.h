@@ -18,7 +18,7 @@ typedef struct {
     bool spread;        // The keys are in several partitions
     bool reads, writes;
     uint32_t claims;
-    bool has_acks, has_new_records; // The latter need FEATURE_SHARED_COMMITS
+    bool has_acks;
     bool has_clock_ids, has_given_ids; // In XADD
     uint64_t push_bytes;
     unsigned status;

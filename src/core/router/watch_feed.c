@@ -3,7 +3,6 @@
 #include "watch_feed.h"
 
 #include "base/mem.h"
-#include "protocol/feature.h"
 
 #define S_PREFIXES_MIN 4 // From this many different prefixes on, the whole map is read for them
 #define S_KEEP_MS 2000   // A subscriber that has not taken a change by then reads alone
@@ -220,12 +219,11 @@ watch_source_unshare (forward_t *self, watch_source_t *source, uint64_t now)
     watch_reader_wake (reader, now);
 }
 
-//  True if watchers of prefixes may use this feed of a whole map. Without the means to stop at a large value,
-//  every router would fetch it, even if nobody wants it.
+//  True if watchers of prefixes may use this feed of a whole map.
 static bool
-s_admits_prefixes (const forward_t *self, const watch_feed_t *feed, uint64_t now)
+s_admits_prefixes (const watch_feed_t *feed, uint64_t now)
 {
-    return feed->children && now >= feed->noisy_until && self->view->level >= FEATURE_POLL_STOPS;
+    return feed->children && now >= feed->noisy_until;
 }
 
 //  Returns the feed that the source should use, which may not be running yet, or NULL.
@@ -235,7 +233,7 @@ s_choose (const forward_t *self, const watch_source_t *source, uint64_t now)
     watch_feed_t *home = source->home, *parent = home->parent;
     if (s_is_running (home))
         return home;
-    if (parent && parent->children >= S_PREFIXES_MIN && s_admits_prefixes (self, parent, now))
+    if (parent && parent->children >= S_PREFIXES_MIN && s_admits_prefixes (parent, now))
         return parent;
     return home->watchers > 1 ? home : NULL;
 }
@@ -585,7 +583,7 @@ s_advance (forward_t *self, watch_feed_t *feed, uint64_t now)
     }
     if (watch_round_try_end (&reader->round, reader->cursor, now))
         s_announce_round (feed, now);
-    reader->stops_at_large = s_admits_prefixes (self, feed, now);
+    reader->stops_at_large = s_admits_prefixes (feed, now);
     watch_reader_poll (self, reader, true, now);
     feed->summary = watch_reader_summary (reader);
     reader->failure = feed->summary.checked ? ZGRID_OK : reader->failure;

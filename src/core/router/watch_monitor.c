@@ -324,12 +324,12 @@ watch_monitor_turn (forward_t *self, forward_connected_fn *is_connected, void *a
     if (all->by_identity.count == 0)
         return UINT64_MAX;
     all->round_at = now + WATCH_MONITOR_ROUND_MS;
-    uint32_t probes = self->view->level >= FEATURE_WATCH_LAG ? S_PROBES_PER_ROUND : 0;
+    uint32_t probes = S_PROBES_PER_ROUND;
     monitored_watch_t *watch = TAILQ_FIRST (&all->by_turn), *next;
     for (uint32_t left = all->by_identity.count; watch && left; left--, watch = next) {
         next = TAILQ_NEXT (watch, by_turn);
         bool has_expired = watch->is_released && watch->lag.expiry == WATCH_LAG_EXPIRED;
-        uint64_t kept_ms = watch->can_close ? WATCH_MONITOR_SILENT_MS : WATCH_MONITOR_OLD_SILENT_MS;
+        uint64_t kept_ms = watch->can_close ? WATCH_MONITOR_SILENT_MS : WATCH_MONITOR_UNCLOSED_MS;
         if (watch->is_released && (now >= watch->answered_at + kept_ms || !is_connected (arg, watch->route)))
             s_free (self, watch, now);
         else if (watch->is_waiting && now >= watch->asked_at + S_PARKED_MS)

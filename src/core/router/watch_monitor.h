@@ -3,7 +3,7 @@
 //
 //  A watch that is no longer read keeps falling behind until its client closes it or disconnects. It is
 //  forgotten after a while even so, because a program may abandon a watch without closing it. That happens
-//  sooner for clients of release 0.3, which cannot close one.
+//  sooner if the client does not use the option `checkpoints`, because such clients do not close watches.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef WATCH_MONITOR_H_INCLUDED
 #define WATCH_MONITOR_H_INCLUDED
@@ -14,7 +14,7 @@
 
 #define WATCH_MONITOR_ROUND_MS 1000
 #define WATCH_MONITOR_SILENT_MS 3600000
-#define WATCH_MONITOR_OLD_SILENT_MS 600000
+#define WATCH_MONITOR_UNCLOSED_MS 600000
 
 typedef struct monitored_watch monitored_watch_t;
 

@@ -3,7 +3,6 @@
 #include "watch_request.h"
 
 #include "base/text/utf8.h"
-#include "protocol/feature.h"
 #include "protocol/slot.h"
 #include "protocol/status.h"
 
@@ -19,8 +18,6 @@ s_refuse (const char **why, unsigned status, const char *text)
 unsigned
 watch_request_check (const view_t *view, const request_t *request, const options_t *options, const char **why)
 {
-    if (view->level < FEATURE_WATCHES)
-        return s_refuse (why, ZGRID_BADOP, "watches need format level 3; run `zgrid upgrade finish`");
     if (request->map.size == 0 || request->map.size > WIRE_MAP_NAME_MAX || !utf8_is_valid (request->map))
         return s_refuse (why, ZGRID_MALFORMED, "a map name must be UTF-8 text of 1 to 255 bytes");
     if (view_map (view, request->map)->mode == MAP_AP)
@@ -33,10 +30,6 @@ watch_request_check (const view_t *view, const request_t *request, const options
         return s_refuse (why, ZGRID_MALFORMED, "wait must be at most 60,000 ms");
     if ((options->given & OPT_count) && (options->count == 0 || options->count > WATCH_COUNT_MAX))
         return s_refuse (why, ZGRID_MALFORMED, "count must be between 1 and 10,000");
-    if ((options->given & OPT_rows) && view->level < FEATURE_WHOLE_COMMITS)
-        return s_refuse (
-            why, ZGRID_BADOP,
-            "the option rows needs release 0.7; upgrade all members and run `zgrid upgrade finish`");
     if ((options->given & OPT_rows) && (options->given & OPT_elements))
         return s_refuse (why, ZGRID_MALFORMED, "the options rows and elements exclude each other");
     return ZGRID_OK;
@@ -104,23 +97,15 @@ watch_request_make_cursor (const view_t *view, const request_t *request, const o
 }
 
 option_set_t
-watch_request_poll_options (const view_t *view, const options_t *options)
+watch_request_poll_options (const options_t *options)
 {
-    unsigned level = view->level;
     option_set_t given = options->given | (options->given & OPT_rows ? OPT_commits : 0);
-    return given
-           & ((level >= FEATURE_ELEMENT_CHANGES ? OPT_elements : 0)
-              | (level >= FEATURE_KEPT_ENTRIES ? OPT_skipkept : 0)
-              | (level >= FEATURE_WHOLE_COMMITS ? OPT_commits | OPT_rows : 0));
+    return given & (OPT_elements | OPT_skipkept | OPT_commits | OPT_rows);
 }
 
 unsigned
-watch_request_check_resume (const view_t *view, const watch_resume_t *resume, option_set_t options,
-                            const char **why)
+watch_request_check_resume (const watch_resume_t *resume, option_set_t options, const char **why)
 {
-    if (resume->flags && view->level < FEATURE_WHOLE_COMMITS)
-        return s_refuse (why, ZGRID_UNAVAILABLE,
-                         "this member has not learned yet that the upgrade is finished");
     if (resume->flags && !(options & OPT_commits))
         return s_refuse (why, ZGRID_MALFORMED,
                          "the cursor belongs to a watch with the option commits or rows");

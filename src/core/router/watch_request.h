@@ -22,13 +22,13 @@ unsigned
 watch_request_make_cursor (const view_t *view, const request_t *request, const options_t *options,
                            watch_cursor_t **cursor_p, watch_resume_t *resume, const char **why);
 
-//  Returns the options that the polls depend on. Those that the cluster's level lacks are ignored.
+//  Returns the options that the polls depend on.
 option_set_t
-watch_request_poll_options (const view_t *view, const options_t *options);
+watch_request_poll_options (const options_t *options);
 
 //  Checks that a watch can continue with these poll options.
 unsigned
-watch_request_check_resume (const view_t *view, const watch_resume_t *resume, option_set_t options,
+watch_request_check_resume (const watch_resume_t *resume, option_set_t options,
                             const char **why);
 
 #endif

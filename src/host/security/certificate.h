@@ -1,8 +1,8 @@
 //  certificate: what TLS clients know a server by: tls.crt and tls.key in the folder of keys. If there is a
 //  tls-clients.crt, clients must show a certificate that one of those in it has signed.
 //
-//  The first certificate of tls.crt is followed by its chain, or by others for the same key: releases up to
-//  0.5 made one for each host. A client is then shown the one for the host that it has asked for.
+//  The first certificate of tls.crt is followed by its chain, or by certificates of the same key for other
+//  hosts. In that case, a client gets the certificate of the host that it has asked for.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef CERTIFICATE_H_INCLUDED
 #define CERTIFICATE_H_INCLUDED

@@ -206,7 +206,7 @@ function warnings({ members }) {
     { name: String(at), level: certain ? 'warning' : 'hint', text: text.replaceAll('`', '') }));
   if (silent.length)
     found.push({ name: 'incomplete', level: 'quiet', text: `some statistics of ${silent.join(', ')} are missing; `
-      + 'check for an older release, or a node.client port that this member cannot reach' });
+      + 'check for a node.client port that this member cannot reach' });
   return found;
 }
 
@@ -367,11 +367,9 @@ function clientOf({ hidden, address, user, name }) {
   return hidden ? HIDDEN : [name, user, address].filter(Boolean).map((text) => visible(text ?? '')).join(', ');
 }
 
-//  Members of release 0.3 report only the operation and the key.
 /** @param {Slow} row */
 function commandOf(row) {
   if (row.hidden) return `${row.op} ${HIDDEN}`;
-  if (!row.command) return `${row.op} ${keyOf(row)}`;
   const command = row.script ? row.command.replace(row.script, `${row.script.slice(0, 8)}…`) : row.command;
   return visible(row.source ? `${command} — ${row.source.replace(/^(.{48}).+/u, '$1…')}` : command);
 }

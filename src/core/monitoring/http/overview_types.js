@@ -27,7 +27,7 @@
  *   dead: number, blocked: number, added_per_min: number, removed_per_min: number}} Queue
  * @typedef {{address: string, user?: string, name?: string}} Client
  * @typedef {Entry & Client & {scope: string, state: string, lag_ms: number, expiry_percent: number}} Watcher
- * @typedef {Entry & Client & {at: number, took_ns: number, op: string, command?: string, script?: string,
+ * @typedef {Entry & Client & {at: number, took_ns: number, op: string, command: string, script?: string,
  *   source?: string}} Slow
  * @typedef {Entry & {entries: number, used_bytes: number, get_hits: number, get_misses: number, evicted: number}} MapRow
  * @typedef {Entry & Client & {acquired_at: number, renewed_at: number, age_s: number, idle_s: number}} Holding

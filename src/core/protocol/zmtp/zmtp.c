@@ -330,7 +330,7 @@ zmtp_read_server_key (bytes_t input, uint8_t key[CURVE_KEY], const char **fault)
         if (bytes_has_prefix (command, "\5ERROR"))
             *fault = "the server rejects this user name or secret";
         else if (!bytes_has_prefix (command, "\7WELCOME"))
-            *fault = "the server is older than release 0.3; use a key file instead of a secret in the URL";
+            *fault = "the server did not send its public key; use a key file instead of a secret in the URL";
     }
     if (!*fault && input.size >= ZMTP_HANDSHAKE_MAX)
         *fault = "invalid ZMTP handshake";
@@ -459,7 +459,7 @@ zmtp_unseal (zmtp_t *self, uint8_t *data, zmtp_frame_t *frame)
     frame->header += CURVE_SEAL;
     frame->size -= CURVE_SEAL;
     frame->more = flags & ZMTP_MORE;
-    frame->command = flags & (S_SEALED_COMMAND | ZMTP_COMMAND); // Release 0.2 sends the latter
+    frame->command = flags & S_SEALED_COMMAND;
     //  A header right in front of the content; the bytes before that become a command without a name
     uint8_t room[9];
     buf_t header = { room, 0, sizeof room, false };

@@ -50,7 +50,7 @@ void
 zmtp_connect_as_member (zmtp_t *self, curve_t *curve, buf_t *out);
 
 //  True if these first bytes come from zmtp_connect_as_member, which marks the padding of the signature.
-//  Every release ignores that padding otherwise. Anybody can send the mark, so it must not grant any
+//  ZMTP gives that padding no meaning. Anybody can send the mark, so it must not grant any
 //  permission.
 bool
 zmtp_has_member_mark (bytes_t first);
@@ -107,7 +107,7 @@ zmtp_command (zmtp_t *self, bytes_t command, buf_t *out);
 
 //  Progress reports tell a client that a late reply is delayed by a transfer, and is not lost. The client
 //  asks for them once on an open connection, with a PING that has a certain context. The server then repeats
-//  its PONG at this interval during a transfer. Older servers and ZeroMQ proxies answer only once.
+//  its PONG at this interval during a transfer. A ZeroMQ proxy answers only once.
 //  A report has another context if the transfer is between members, and is not an upload from this client.
 #define ZMTP_PROGRESS_MS 100
 void

@@ -28,8 +28,7 @@ typedef struct {
 
 struct audience {
     hash_secret_t secret;
-    _Atomic uint64_t message_max, early_message_max;
-    _Atomic bool needs_short_channels;
+    _Atomic uint64_t message_max;
     audience_lock_t lock; // Protects the next four fields
     hash_table_t topics;
     LIST_HEAD (, counted_topic) patterns;
@@ -66,19 +65,9 @@ audience_destroy (audience_t **self_p)
 }
 
 void
-audience_set_limits (audience_t *self, message_limits_t limits)
+audience_set_message_max (audience_t *self, uint64_t message_max)
 {
-    self->message_max = limits.message_max;
-    self->early_message_max = limits.early_message_max;
-    self->needs_short_channels = limits.needs_short_channels;
-}
-
-static message_limits_t
-s_limits (const audience_t *self)
-{
-    return self
-               ? (message_limits_t) { self->message_max, self->early_message_max, self->needs_short_channels }
-               : (message_limits_t) { .message_max = UINT64_MAX };
+    self->message_max = message_max;
 }
 
 static void
@@ -190,7 +179,7 @@ audience_answer (audience_t *self, const request_t *request, buf_t *out)
         s_answer_numsub (self, request, out);
         return false;
     }
-    unsigned status = message_check (request, s_limits (self), false, &why);
+    unsigned status = message_check (request, self ? self->message_max : UINT64_MAX, false, &why);
     if (status == ZGRID_OK)
         wire_reply (out, request->id, status, value_int ((int64_t) s_count (self, request->key, true)), 0,
                     NULL);

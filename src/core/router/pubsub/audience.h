@@ -26,9 +26,9 @@ audience_new (const uint8_t seed[HASH_SEED_SIZE], const audience_lock_t *lock);
 void
 audience_destroy (audience_t **self_p);
 
-//  Sets the limits for message_check.
+//  Sets the size limit for message_check.
 void
-audience_set_limits (audience_t *self, message_limits_t limits);
+audience_set_message_max (audience_t *self, uint64_t message_max);
 //  Sets the number of subscribers that a channel or pattern has in the whole cluster.
 void
 audience_set_count (audience_t *self, topic_kind_t kind, bytes_t name, uint64_t count);

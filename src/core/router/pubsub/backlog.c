@@ -62,7 +62,7 @@ backlog_send (backlog_t *self, bytes_t topic, bool on)
     self->port.follow (self->port.arg, topic, on);
 }
 
-//  To other members this is an ordinary barrier token, so every release answers it.
+//  To other members this is an ordinary barrier token, which they answer as usual.
 static bytes_t
 s_token (const backlog_t *self, char text[S_TOKEN_SIZE])
 {

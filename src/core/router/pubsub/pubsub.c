@@ -1,6 +1,5 @@
 //  pubsub: see pubsub.h.
 //  SPDX-License-Identifier: MPL-2.0
-#include "protocol/feature.h"
 #include "pubsub_impl.h"
 
 #include <stdio.h>
@@ -28,20 +27,6 @@ s_member_topic (node_id_t member, char text[S_MEMBER_TOPIC_SIZE])
     return bytes_of (text, S_MEMBER_TOPIC_SIZE);
 }
 
-static message_limits_t
-s_limits (const pubsub_t *self)
-{
-    return (message_limits_t) { self->config.message_max, self->early ? self->config.early_message_max : 0,
-                                self->needs_short_channels };
-}
-
-static void
-s_share_limits (const pubsub_t *self)
-{
-    if (self->config.audience)
-        audience_set_limits (self->config.audience, s_limits (self));
-}
-
 pubsub_t *
 pubsub_new (const pubsub_config_t *config, const pubsub_port_t *port)
 {
@@ -55,7 +40,8 @@ pubsub_new (const pubsub_config_t *config, const pubsub_port_t *port)
     self->streams = hash_bytes (bytes_of (config->seed, sizeof config->seed));
     pubsub_tally_init (self);
     self->topics = topics_new (config->seed, config->idle_max);
-    s_share_limits (self);
+    if (config->audience)
+        audience_set_message_max (config->audience, config->message_max);
     if (!self->topics || !s_start_sequencer (self)) {
         pubsub_destroy (&self);
         return NULL;
@@ -101,19 +87,9 @@ pubsub_backlog (const pubsub_t *self)
     return backlog_size (&self->backlog);
 }
 
-bool
-pubsub_all_accept_large (const pubsub_t *self)
-{
-    return !self->early;
-}
-
 void
 pubsub_set_view (pubsub_t *self, const view_t *view)
 {
-    self->early = view->level < PUBSUB_LARGE_LEVEL;
-    self->needs_short_channels = view->level < FEATURE_LONG_CHANNELS;
-    self->tallies.hops[TOPIC_HOP_MESH].is_too_early = view->level < FEATURE_MESSAGE_TALLIES;
-    s_share_limits (self);
     backlog_set_view (&self->backlog, view);
     pubsub_senders_set_view (self, view);
     node_id_t *members = mem_alloc (((size_t) view->members_count + 1) * sizeof (node_id_t));
@@ -256,7 +232,7 @@ pubsub_publish (pubsub_t *self, bytes_t channel, bytes_t message, bool own)
 static unsigned
 s_fault (const pubsub_t *self, const request_t *request, bool own, const char **why)
 {
-    return message_check (request, s_limits (self), own, why);
+    return message_check (request, self->config.message_max, own, why);
 }
 
 void

@@ -7,7 +7,6 @@
 #ifndef PUBSUB_H_INCLUDED
 #define PUBSUB_H_INCLUDED
 
-#include "protocol/released_features.h"
 #include "cluster/view/lease.h"
 #include "protocol/wire.h"
 #include "subscribers.h"
@@ -23,7 +22,6 @@
 #define PUBSUB_STEPS_MAX 20000000    // …and steps of matching them; beyond that the reply is PARTIAL
 #define PUBSUB_ASK_MAX 65536         // Channels in one NUMSUB
 #define PUBSUB_MESSAGE_MAX (16 << 20)  // The largest value of pubsub.message_max
-#define PUBSUB_LARGE_LEVEL FEATURE_LARGE_MESSAGES
 #define PUBSUB_EARLY_MESSAGE_MAX 65536 // What earlier releases accept unless they are configured otherwise
 
 typedef struct {
@@ -40,8 +38,7 @@ typedef struct {
 
 typedef struct {
     node_id_t node;
-    uint64_t message_max;       // Maximum size of a published message
-    uint64_t early_message_max; // Applies instead below PUBSUB_LARGE_LEVEL; 0: the same
+    uint64_t message_max; // Maximum size of a published message
     uint64_t idle_max; // See topics_new
     uint8_t seed[HASH_SEED_SIZE];
     const lease_t *lease; // Heartbeats stop while it has expired (event_heartbeat.h); NULL: they never stop
@@ -82,10 +79,6 @@ void
 //  subscription on another member or after it.
 void
 pubsub_set_time (pubsub_t *self, uint64_t now);
-
-//  Returns false while the cluster's format level allows members that may reject large messages.
-bool
-    pubsub_all_accept_large (const pubsub_t *self);
 
 //  Publishes a message with a valid channel and size. own: only to subscribers of this node. Returns the
 //  known number of subscribers.

@@ -12,7 +12,7 @@
 void
 pubsub_announcement_begin (pubsub_t *self)
 {
-    self->announcement.is_pending = !self->is_master && !self->tallies.hops[TOPIC_HOP_MESH].is_too_early;
+    self->announcement.is_pending = !self->is_master;
     self->announcement.waiting_since = self->now;
 }
 

@@ -30,8 +30,7 @@ typedef struct {
 typedef struct {
     struct topic_queue changed, reported;
     uint64_t report_at, repeat_at;
-    bool is_wanted;    // A receiver subscribes to TALLY_CHANNEL
-    bool is_too_early; // The cluster's format level does not allow reports
+    bool is_wanted; // A receiver subscribes to TALLY_CHANNEL
 } pubsub_hop_t;
 
 typedef enum {
@@ -89,8 +88,6 @@ struct pubsub {
     node_id_t *members; // Other members that can answer
     uint32_t members_count;
     bool is_master; // For Sentinel clients
-    bool early; // The cluster's format level is below PUBSUB_LARGE_LEVEL
-    bool needs_short_channels; // It is below FEATURE_LONG_CHANNELS
     buf_t body;
     sequencer_t *sequencer;    // NULL without an audience
     uint64_t released_channel; // The hash of the channel of the last message from a publication

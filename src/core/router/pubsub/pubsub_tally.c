@@ -54,7 +54,7 @@ pubsub_set_time (pubsub_t *self, uint64_t now)
 {
     pubsub_tallies_t *tallies = &self->tallies;
     self->now = now;
-    if (tallies->hops[TOPIC_HOP_MESH].is_too_early || !tallies->hops[TOPIC_HOP_LOCAL].is_wanted)
+    if (!tallies->hops[TOPIC_HOP_LOCAL].is_wanted)
         tallies->checked_since = now;
 }
 
@@ -110,12 +110,6 @@ pubsub_tally_subscribers_changed (pubsub_t *self, topic_t *topic)
 
 //  ------------------------------------------------------------------------------------------------
 //  Sending reports
-
-static bool
-s_is_active (const pubsub_hop_t *hop)
-{
-    return hop->is_wanted && !hop->is_too_early;
-}
 
 //  A Redis client's pattern receives key events only if it names the server's channels.
 static bool
@@ -185,7 +179,7 @@ void
 pubsub_tally_report (pubsub_t *self, topic_hop_t hop)
 {
     struct topic_queue *changed = &self->tallies.hops[hop].changed;
-    if (!s_is_active (&self->tallies.hops[hop]))
+    if (!self->tallies.hops[hop].is_wanted)
         return;
     while (!TAILQ_EMPTY (changed))
         s_send_report (self, hop, changed);
@@ -195,7 +189,7 @@ static uint64_t
 s_turn (pubsub_t *self, topic_hop_t hop)
 {
     pubsub_hop_t *state = &self->tallies.hops[hop];
-    if (!s_is_active (state))
+    if (!state->is_wanted)
         return UINT64_MAX;
     if (self->now >= state->repeat_at) {
         s_send_report (self, hop, &state->reported);
@@ -230,7 +224,7 @@ void
 pubsub_tally_finish (pubsub_t *self)
 {
     pubsub_hop_t *mesh = &self->tallies.hops[TOPIC_HOP_MESH];
-    if (!s_is_active (mesh))
+    if (!mesh->is_wanted)
         return;
     self->tallies.flags |= TALLY_IS_FINAL;
     while (!TAILQ_EMPTY (&mesh->reported))

@@ -9,8 +9,7 @@
 //
 //  A report is a message on TALLY_CHANNEL: a sequence of MessagePack values, which are the fields of one
 //  tally_entry_t for each topic. The message's number identifies the sender's process, and between members
-//  its lowest bits are flags. Reports are sent only while the channel has subscribers, and between members
-//  only from FEATURE_MESSAGE_TALLIES on.
+//  its lowest bits are flags. Reports are sent only while the channel has subscribers.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef TALLY_H_INCLUDED
 #define TALLY_H_INCLUDED

@@ -74,7 +74,7 @@ static const struct {
 static bool
 s_needs_no_locks (const commit_t *self, const commit_request_t *request)
 {
-    return request->may_probe && !self->parts.writes && !self->parts.takes_over && !self->parts.pins_lock
+    return !self->parts.writes && !self->parts.takes_over && !self->parts.pins_lock
            && (request->slice_bytes || request->parts
                || request->conditions.count + request->records.count <= EXEC_RECORDS_LARGE / 2);
 }

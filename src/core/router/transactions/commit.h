@@ -72,7 +72,6 @@ typedef struct {
     uint64_t ticket;  // See storage/gate/claims.h
     option_set_t options; // OPT_fence, OPT_acks, OPT_oversize and OPT_ticket, for the steps that prepare it
     uint64_t fence;       // Checked for the key of each record when it is prepared
-    bool may_probe;       // The cluster has FEATURE_MISSING_KEY_VERSIONS
     bool is_stale;        // A condition is known to fail, so only the session has to be consulted
     uint64_t slice_bytes; // The cost of one slice; 0: the transaction is not sliced
     bytes_t costs;        // For each record, a u32 with the bytes of its changes and its reply; may be empty

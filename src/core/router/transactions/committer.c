@@ -7,7 +7,6 @@
 #include "base/fault_rules.h"
 #include "base/mem.h"
 #include "protocol/status.h"
-#include "protocol/feature.h"
 #include "base/timer_heap.h"
 #include "data/partition/outcome.h"
 
@@ -267,7 +266,6 @@ s_begin (run_t *run, uint64_t now)
     if (request.is_native && now < run->defers_until)
         request.options |= OPT_ticket;
     request.view = self->has_strict_maps ? self->view : NULL;
-    request.may_probe = !self->view || self->view->level >= FEATURE_MISSING_KEY_VERSIONS;
     for (run_t *member = run; member; member = member->next_joined) {
         s_count_wait (member, now);
         member->contention = contention_of (&member->job.request);
