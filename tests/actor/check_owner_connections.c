@@ -1,4 +1,4 @@
-//  check_owner_connections: forwarding to another member, played by a ROUTER of libzmq as in release 0.1.
+//  check_owner_connections: forwarding to another member, played by a ROUTER of libzmq.
 //  SPDX-License-Identifier: MPL-2.0
 #include <czmq.h>
 

@@ -125,7 +125,6 @@ pubsubs_view (void)
     buf_t encoded = BUF_INIT;
     view->cluster = 0xc1;
     view->version = ++s_version;
-    view->level = VIEW_LEVEL;
     for (int node = 0; node < PUBSUBS_MAX; node++) {
         if (!pubsubs[node].actor)
             continue;

@@ -147,7 +147,6 @@ owners_new (const forward_config_t *config)
                             .progress_at = s_progress_at };
     self->now = 1000;
     self->era = 1;
-    self->level = VIEW_LEVEL;
     self->end = &self->first;
     self->refuse_partition = OWNERS_ANY;
     for (uint32_t at = 0; at < OWNERS_PARTITIONS; at++)
@@ -176,7 +175,6 @@ owners_publish (owners_t *self)
 {
     view_t *view = view_new (OWNERS_PARTITIONS);
     assert (view);
-    view->level = self->level;
     view->cluster = 7;
     view->version = ++self->version;
     view->era = self->era;
@@ -288,11 +286,9 @@ owners_answer (const owners_t *self, const char *route, uint64_t id)
 static void
 s_refuse (owners_t *self, const request_t *request, buf_t *out)
 {
-    meta_t meta = { .given = self->refuse_retry ? META_retry : 0, .retry = self->refuse_retry };
-    if (self->refuse_why) {
-        meta.given |= META_error;
-        meta.error = bytes_str (self->refuse_why);
-    }
+    meta_t meta = refusal_meta (self->refuse, self->refuse_reason, self->refuse_why);
+    meta.given |= self->refuse_retry ? META_retry : 0;
+    meta.retry = self->refuse_retry;
     self->refuse_count--;
     wire_reply (out, request->id, self->refuse, value_nil (), 0, &meta);
 }

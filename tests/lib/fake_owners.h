@@ -58,7 +58,6 @@ typedef struct {
     uint64_t now;
     uint64_t version;
     uint32_t era;
-    uint8_t level;
     node_id_t owner[OWNERS_PARTITIONS];  // Who serves it, whatever the view says
     node_id_t listed[OWNERS_PARTITIONS]; // Who does by the next view; 0: nobody
     uint8_t status[OWNERS_MEMBERS];      // By the next view
@@ -78,6 +77,7 @@ typedef struct {
     uint32_t refuse_partition;            // …of this partition, or OWNERS_ANY
     uint64_t refuse_retry;                // With this meta.retry, if not 0
     const char *refuse_why;               // And this meta.error, if not NULL
+    refusal_t refuse_reason;              // And this meta.refusal
     bool astray;                          // Members 1 and 2 each say that it is the other
     bool no_sessions;
     bool is_slicing; // Every connection claims to carry a large message

@@ -117,12 +117,11 @@ s_session (void *arg, uint8_t session[SESSION_SIZE])
 
 //  The routers are members 1 and 2, and member 1 is the primary of all partitions.
 static inline void
-s_set_view (s_router_t *self, uint32_t members, uint8_t level)
+s_set_view (s_router_t *self, uint32_t members)
 {
     view_t *view = view_new (S_PARTITIONS);
     map_settings_t eventual = *view_map (view, bytes_str ("ap"));
     view->version = ++s_version;
-    view->level = level;
     view->members = mem_alloc_zero (members, sizeof (member_t));
     for (; view->members_count < members; view->members_count++)
         view->members[view->members_count] = (member_t) { .id = 1 + view->members_count, .actors = 1 };
@@ -136,7 +135,7 @@ s_set_view (s_router_t *self, uint32_t members, uint8_t level)
 }
 
 static inline void
-s_open_router (s_router_t *self, uint8_t level)
+s_open_router (s_router_t *self)
 {
     node_id_t node = self == s_one ? 1 : 2;
     forward_port_t port = { .arg = self, .send = s_send, .reply = s_reply, .session = s_session };
@@ -148,7 +147,7 @@ s_open_router (s_router_t *self, uint8_t level)
     *self = (s_router_t) { .forward = forward_new (&(forward_config_t) { .self = node }, &port) };
     self->transact = transact_new (&config, self->forward);
     ck_assert_ptr_nonnull (self->transact);
-    s_set_view (self, 2, level);
+    s_set_view (self, 2);
 }
 
 static inline void
@@ -172,8 +171,8 @@ static inline void
 s_open_with (const storage_config_t *config)
 {
     ck_assert (rig_open_with (&s_rig, config, NULL));
-    s_open_router (s_one, FEATURE_TRANSACT);
-    s_open_router (s_two, FEATURE_TRANSACT);
+    s_open_router (s_one);
+    s_open_router (s_two);
     s_clear ();
 }
 

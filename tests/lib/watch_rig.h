@@ -221,7 +221,6 @@ s_setup (void)
 {
     s_view = view_new (S_PARTITIONS);
     s_view->cluster = 77;
-    s_view->level = VIEW_LEVEL;
     view_add_member (s_view, &(member_t) { .id = 1, .actors = 1, .generation = 1 });
     for (uint32_t partition = 0; partition < S_PARTITIONS; partition++)
         s_view->parts[partition] = (part_t) { .primary = 1, .reps = { 1 }, .reps_count = 1 };

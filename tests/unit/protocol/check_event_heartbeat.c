@@ -26,11 +26,11 @@ s_run (uint64_t milliseconds)
 }
 
 static void
-s_start_tracking (uint8_t level)
+s_start_tracking (void)
 {
     static const char request[] = "HELLO 3\r\nCLIENT TRACKING ON BCAST\r\n";
     size_t capacity;
-    s_set_view (level, 0);
+    s_set_view (0);
     memcpy (redis_connection_room (s_client, &capacity), request, sizeof request - 1);
     redis_connection_read (s_client, sizeof request - 1);
 }
@@ -45,7 +45,7 @@ static void
 s_set_up_tracking (void)
 {
     s_set_up (redis_rig_config ());
-    s_start_tracking (EVENT_HEARTBEAT_LEVEL);
+    s_start_tracking ();
     ck_assert_int_eq (s_run (5000), 0);
 }
 
@@ -94,7 +94,7 @@ TEST (events_that_a_storage_actor_dropped_flush)
 
 TEST (a_restore_flushes)
 {
-    s_set_view (EVENT_HEARTBEAT_LEVEL, 7);
+    s_set_view (7);
     s_expect_one_flush ();
 }
 
@@ -120,15 +120,6 @@ TEST (a_member_without_a_read_lease_flushes)
 }
 
 TEST_CASE ("idle", .setup = s_set_up_default, .teardown = s_tear_down);
-
-TEST (heartbeats_are_expected_only_from_members_that_can_send_them)
-{
-    s_mesh_drops = true;
-    s_start_tracking (EVENT_HEARTBEAT_LEVEL - 1);
-    ck_assert_int_eq (s_run (5000), 0);
-    s_set_view (EVENT_HEARTBEAT_LEVEL, 0);
-    ck_assert_int_ge (s_run (2000), 1);
-}
 
 TEST (the_monitor_is_bounded)
 {

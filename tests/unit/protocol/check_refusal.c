@@ -1,4 +1,4 @@
-//  check_refusal: the reasons of errors, on the wire and in the texts of older members.
+//  check_refusal: the reasons of errors on the wire.
 //  SPDX-License-Identifier: MPL-2.0
 #include "lib/block.h"
 #include "lib/test.h"
@@ -12,45 +12,6 @@ static const refusal_t s_sent[] = {
 #include "protocol/refusal.def"
 #undef REFUSAL
 #undef OLDER_REFUSAL
-};
-
-//  Copied from the releases, and deliberately not taken from refusal.def.
-static const struct {
-    unsigned status;
-    refusal_t reason;
-    const char *text;
-} s_released[] = {
-    { ZGRID_UNAVAILABLE, REFUSAL_DISK, "the disk is full, and its reserve is used up" },
-    { ZGRID_UNAVAILABLE, REFUSAL_MIN_SYNC, "fewer copies in sync than the map's min_sync" },
-    { ZGRID_UNAVAILABLE, REFUSAL_MIN_SYNC, "fewer replicas are in sync than the map's min_sync requires" },
-    { ZGRID_UNAVAILABLE, REFUSAL_NONE, "no member is serving the partition" },
-    { ZGRID_BUSY, REFUSAL_NONE, "the disk is behind" },
-    { ZGRID_MAYBE, REFUSAL_ENDED_BELOW_MIN_SYNC,
-      "the transaction has fewer replicas than min_sync requires" },
-    { ZGRID_MAYBE, REFUSAL_NONE, "the write has fewer replicas than the map's min_sync requires" },
-    { ZGRID_LOCKED, REFUSAL_CLAIMED, "another transaction has claimed a key" },
-    { ZGRID_TOOBIG, REFUSAL_VALUE_MAX, "value of 9 bytes is too large; limits.value_max is 8" },
-    { ZGRID_TOOBIG, REFUSAL_VALUE_MAX, "the replies together are longer than limits.value_max" },
-    { ZGRID_TOOBIG, REFUSAL_COLLECTION_VALUE_MAX,
-      "the command changes too much of a collection at once; split it up, or raise limits.value_max" },
-    { ZGRID_TOOBIG, REFUSAL_NONE, "key of 9 bytes is too large; limits.key_max is 8" },
-    { ZGRID_BADOP, REFUSAL_NEEDS_COLLECTIONS,
-      "hashes, lists, sets, sorted sets and streams need format level 3; run `zgrid upgrade finish`" },
-    { ZGRID_BADOP, REFUSAL_NEEDS_STRING_COMMANDS,
-      "bitmaps and HyperLogLogs need format level 4; run `zgrid upgrade finish`" },
-    { ZGRID_WRONGTYPE, REFUSAL_NOT_A_HYPERLOGLOG, "WRONGTYPE Key is not a valid HyperLogLog string value." },
-    { ZGRID_WRONGTYPE, REFUSAL_CORRUPT_HYPERLOGLOG, "INVALIDOBJ Corrupted HLL object detected" },
-    { ZGRID_MISMATCH, REFUSAL_NO_GROUP, "NOGROUP No such key 'NaN' or consumer group 'overflow'" },
-    { ZGRID_MISMATCH, REFUSAL_GROUP_EXISTS, "BUSYGROUP Consumer Group name already exists" },
-    { ZGRID_MISMATCH, REFUSAL_INTEGER_OVERFLOW, "increment or decrement would overflow" },
-    { ZGRID_MISMATCH, REFUSAL_NOT_FINITE, "resulting score is not a number (NaN)" },
-    { ZGRID_TRYAGAIN, REFUSAL_AWAITS_QUORUM, "this member is waiting for a quorum: b, c" },
-    { ZGRID_TRYAGAIN, REFUSAL_STARTING, "this member is replaying its data directory" },
-    { ZGRID_CLUSTER_MISMATCH, REFUSAL_FORGOTTEN_BY_0_1,
-      "CLUSTER_MISMATCH: the cluster has forgotten this node" },
-    { ZGRID_MALFORMED, REFUSAL_NO_DELAY_IN_0_3, "the required option delay is not supported by this server" },
-    { ZGRID_MALFORMED, REFUSAL_NO_KEEP_NX_IN_0_6, "KEEP cannot use the option nx" },
-    { ZGRID_MALFORMED, REFUSAL_NONE, "DEL cannot use the option nx" },
 };
 
 static refusal_t
@@ -81,26 +42,20 @@ TEST_LOOP (a_reason_arrives_whatever_the_text_says, 0, sizeof s_sent / sizeof s_
 {
     refusal_t reason = s_sent[_i];
     unsigned status = refusal_status (reason);
-    ck_assert_int_eq (reason, _i + 1);
+    ck_assert (_i == 0 || reason > s_sent[_i - 1]);
     ck_assert_int_eq (s_reason_after_sending (status, refusal_meta (status, reason, NULL)), reason);
     ck_assert_int_eq (s_reason_after_sending (status, refusal_meta (status, reason, "the disk NaN")), reason);
 }
 
-TEST_LOOP (a_released_text_is_translated, 0, sizeof s_released / sizeof s_released[0])
+TEST (a_text_alone_is_no_reason)
 {
-    meta_t meta = { .given = META_error, .error = bytes_str (s_released[_i].text) };
-    ck_assert_int_eq (s_reason_after_sending (s_released[_i].status, meta), s_released[_i].reason);
-    ck_assert_int_eq (s_reason_after_sending (ZGRID_TIMEOUT, meta), REFUSAL_NONE);
+    meta_t meta = { .given = META_error, .error = bytes_str (refusal_text (REFUSAL_CLAIMED)) };
+    ck_assert_int_eq (s_reason_after_sending (ZGRID_LOCKED, meta), REFUSAL_NONE);
 }
 
-TEST (a_claim_has_the_flag_of_release_0_6_and_the_text_of_release_0_5)
+TEST (a_claim_also_has_the_documented_flag)
 {
-    meta_t meta = refusal_meta (ZGRID_LOCKED, REFUSAL_CLAIMED, refusal_text (REFUSAL_CLAIMED));
-    ck_assert (meta.given & META_claimed);
-    ck_assert (bytes_is (meta.error, "another transaction has claimed a key"));
-    ck_assert_int_eq (s_reason_after_sending (ZGRID_LOCKED, (meta_t) { .given = META_claimed }),
-                      REFUSAL_CLAIMED);
-    ck_assert_int_eq (s_reason_after_sending (ZGRID_LOCKED, (meta_t) { .given = 0 }), REFUSAL_NONE);
+    ck_assert (refusal_meta (ZGRID_LOCKED, REFUSAL_CLAIMED, NULL).given & META_claimed);
 }
 
 TEST (a_reason_counts_only_with_its_status)
@@ -124,9 +79,4 @@ TEST (a_number_that_is_too_large_is_no_reason)
     ck_assert (meta_decode (encoded, &meta));
     ck_assert_int_eq (refusal_from_meta (ZGRID_UNAVAILABLE, &meta), REFUSAL_NONE);
     block_free (encoded);
-}
-
-TEST (a_reason_that_only_older_releases_have_is_not_sent)
-{
-    ck_assert_uint_eq (refusal_meta (ZGRID_MALFORMED, REFUSAL_NO_DELAY_IN_0_3, "old").given, META_error);
 }

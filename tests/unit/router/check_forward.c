@@ -258,16 +258,6 @@ TEST (an_interrupted_run_retries_its_head_and_then_resends_the_rest_together)
     ck_assert_uint_eq (net->bodies, 3);
 }
 
-TEST (older_members_get_no_runs)
-{
-    owners_destroy (&net);
-    net = owners_new (&(forward_config_t) { 0 });
-    net->level = 3;
-    owners_publish (net);
-    s_send_run ();
-    ck_assert_uint_eq (net->bodies, 20);
-}
-
 //  The upper half of an ID names the Redis connection.
 TEST (the_gateways_connections_do_not_wait_for_each_other)
 {

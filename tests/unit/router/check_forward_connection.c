@@ -69,14 +69,14 @@ TEST (a_timeout_at_the_gateways_deadline_cancels_the_records_that_waited)
 
 TEST_LOOP (a_refusal_cancels_the_push_that_waited_and_a_plain_write_only_if_the_partition_is_down, 0, 3)
 {
-    static const char *const reasons[] = { NULL, "below min_sync", "the disk is full" };
+    static const refusal_t reasons[] = { REFUSAL_NONE, REFUSAL_MIN_SYNC, REFUSAL_DISK };
     static const uint8_t push[] = { 0x92, 0xa5, 'R', 'P', 'U', 'S', 'H', 0xa1, 'x' };
     const value_t value = { .kind = VALUE_TREE, .bytes = bytes_of (push, sizeof push) };
     const bytes_t key = owners_other_key (4);
     buf_t body = BUF_INIT;
     net->refuse = ZGRID_UNAVAILABLE;
     net->refuse_count = UINT32_MAX;
-    net->refuse_why = reasons[_i];
+    net->refuse_reason = reasons[_i];
     s_ask (1, OP_PUT);
     owners_pass (net, 500);
     wire_begin (&body);

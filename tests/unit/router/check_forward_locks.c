@@ -241,8 +241,6 @@ TEST_LOOP (a_long_wait_ends_within_seconds_if_it_cannot_be_parked, 0, 2)
 
 TEST (a_parked_wait_follows_other_requests_on_a_detour)
 {
-    net->level = FEATURE_QUARANTINE;
-    owners_publish (net);
     net->lose_requests = 1;
     owners_ask (net, "", 1, OP_WAIT, 4, 0, &s_long_wait);
     owners_pass (net, 10000);

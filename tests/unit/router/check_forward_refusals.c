@@ -151,6 +151,7 @@ TEST_LOOP (a_router_waits_only_for_its_own_ack, 0, 3)
     net->refuse_retry = 20;
     net->refuse_why = _i == 2 ? "memory is too full for another session"
                               : "the session has too much; send `ack`";
+    net->refuse_reason = _i == 2 ? REFUSAL_NO_ROOM_FOR_SESSION : REFUSAL_NEEDS_ACK;
     owners_ask (net, "ann", 1, OP_PUT, 4, 9, &options);
     owners_pass (net, 100);
     if (_i == 0)
@@ -164,6 +165,7 @@ TEST (unavailable_may_be_a_failover_but_not_for_ever)
     net->refuse = ZGRID_UNAVAILABLE;
     net->refuse_count = 1000;
     net->refuse_why = "the disk is full";
+    net->refuse_reason = REFUSAL_DISK;
     net_ask (1, OP_PUT, 4, 9);
     net_ask (2, OP_GET, 5, 0);
     owners_pass (net, 2900);

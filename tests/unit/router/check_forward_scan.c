@@ -160,20 +160,6 @@ TEST (versions_do_not_count_as_keys)
     ck_assert_uint_gt (owners_answer (net, "ann", 2)->count, 3 * 4);
 }
 
-TEST (versions_are_refused_while_a_member_might_ignore_the_option)
-{
-    options_t options = { .given = OPT_withversions };
-    owners_destroy (&net);
-    net = owners_new (&(forward_config_t) { .records_max = 0 });
-    net->level = 6;
-    owners_publish (net);
-    owners_ask (net, "ann", 1, OP_SCAN, 0, 0, &options);
-    owners_run (net);
-    ck_assert_uint_eq (owners_answer (net, "ann", 1)->status, ZGRID_BADOP);
-    ck_assert_uint_eq (net->records, 0);
-    net_all_gone ();
-}
-
 //  Reads the first page of a map with ten keys in each partition. The second should have partitions 1 to 3.
 static void
 s_begin_dense_scan (void)

@@ -5,7 +5,6 @@
 
 #include "lib/net.h"
 #include "base/mem.h"
-#include "protocol/feature.h"
 #include "protocol/status.h"
 
 //  The options of the first record in the last body.
@@ -132,18 +131,6 @@ TEST (nothing_extra_is_sent_for_a_small_result_or_a_busy_session)
     s_remove_value (2, 1000);
     owners_pass (net, 100);
     ck_assert_uint_eq (net->records, 2);
-}
-
-//  An older primary would not understand the option `release`.
-TEST (nothing_extra_is_sent_before_the_cluster_is_upgraded)
-{
-    net_tear_down ();
-    net = owners_new (&(forward_config_t) { 0 });
-    net->level = FEATURE_WHOLE_RESULTS - 1;
-    owners_publish (net);
-    s_remove_value (1, 100000);
-    owners_pass (net, 100);
-    ck_assert_uint_eq (net->records, 1);
 }
 
 TEST (without_a_session_no_write_goes_out)

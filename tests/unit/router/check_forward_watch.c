@@ -1,6 +1,5 @@
 //  check_forward_watch: CHANGES from the router to the store, on a standalone node with and without a disk.
 //  SPDX-License-Identifier: MPL-2.0
-#include "protocol/feature.h"
 #include "router/watch_monitor.h"
 #include "monitoring/statistics/stats.h"
 #include "storage/requests/parking.h"
@@ -65,18 +64,16 @@ s_put_both (const char *first, const char *second, const char *text)
 
 TEST_CASE ("watch", .setup = s_setup, .teardown = s_teardown, .timeout = TEST_TIMEOUT);
 
-TEST_LOOP (elements_are_reported_only_on_request_and_from_level_4, 3, 5)
+TEST (elements_are_reported_only_on_request)
 {
     char cursor[sizeof s_got.cursor];
-    s_view->level = (uint8_t) _i;
-    s_publish_view ();
     s_open (NULL, OPT_elements);
     memcpy (cursor, s_got.cursor, sizeof cursor);
     rig_command (&s_rig, "SADD k a b");
     rig_command (&s_rig, "SPOP k");
     s_expect ("collection k=set collection k=set");
     ck_assert_int_eq (s_ask_in ("m", NULL, cursor, (options_t) { .given = OPT_elements }), ZGRID_OK);
-    ck_assert_str_eq (s_got.changes, _i == 4 ? "elements k elements k" : "collection k=set collection k=set");
+    ck_assert_str_eq (s_got.changes, "elements k elements k");
 }
 
 TEST (every_kind_of_change_is_delivered)
@@ -289,10 +286,6 @@ TEST (bad_requests_name_their_cause)
     s_view->cluster++;
     s_publish_view ();
     ck_assert_int_eq (s_ask_in ("m", NULL, cursor, none), ZGRID_CLUSTER_MISMATCH);
-    s_stop ();
-    s_view->level = 2;
-    s_start (bytes_of (NULL, 0), false);
-    ck_assert_int_eq (s_ask_in ("m", NULL, NULL, none), ZGRID_BADOP);
 }
 
 TEST (at_the_limit_only_an_unused_map_gives_way)
@@ -426,10 +419,9 @@ s_skip_time (uint64_t milliseconds)
     s_run (20);
 }
 
-TEST_LOOP (watchers_get_whole_values_although_only_edits_are_logged, 0, 3)
+TEST_LOOP (watchers_get_whole_values_although_only_edits_are_logged, 0, 2)
 {
     char value[501] = { 0 }, expected[sizeof s_got.changes];
-    s_view->level = _i == 2 ? FEATURE_STRING_EDITS - 1 : VIEW_LEVEL;
     s_restart (0, false);
     s_put ("k", memset (value, 'a', 500));
     s_open ("k", 0);
@@ -438,7 +430,7 @@ TEST_LOOP (watchers_get_whole_values_although_only_edits_are_logged, 0, 3)
     ck_assert_uint_eq (rig_do (&s_rig, OP_PEXPIRE, "k", "90000", "").status, ZGRID_OK);
     RIG_EXPECT (&s_rig, "0", "SETBIT k 5 1");
     s_run (0);
-    ck_assert (_i == 2 ? s_journal.size - before > 1500 : s_journal.size - before < 300);
+    ck_assert_uint_lt (s_journal.size - before, 300);
     if (_i)
         s_restart (SIZE_MAX, false);
     snprintf (expected, sizeof expected, "put k=c%s put k=c%s put k=g%s", value + 1, value + 1, value + 1);
@@ -685,7 +677,7 @@ TEST_LOOP (a_hung_watcher_is_forgotten_in_the_end, 0, 2)
     s_open (NULL, _i ? OPT_checkpoints : 0);
     s_put ("a", "1");
     ck_assert_str_eq (s_measure (20000, true), "behind");
-    rig_pass (&s_rig, (_i ? WATCH_MONITOR_SILENT_MS : WATCH_MONITOR_OLD_SILENT_MS) - 30000);
+    rig_pass (&s_rig, (_i ? WATCH_MONITOR_SILENT_MS : WATCH_MONITOR_UNCLOSED_MS) - 30000);
     ck_assert_str_eq (s_measure (1000, true), "behind");
     ck_assert_str_eq (s_measure (10000, true), "");
 }
@@ -727,13 +719,4 @@ TEST (a_watch_that_is_opened_again_leaves_no_silent_one)
     s_open (NULL, 0);
     (void) s_measure (20000, true);
     ck_assert_uint_eq (s_lag.rows, 1);
-}
-
-TEST (older_members_are_not_asked_for_the_lag)
-{
-    s_stop ();
-    s_view->level = FEATURE_WATCH_LAG - 1;
-    s_start (bytes_of (NULL, 0), false);
-    s_open (NULL, 0);
-    ck_assert_str_eq (s_measure (1000, true), "unknown");
 }

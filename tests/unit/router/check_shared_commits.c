@@ -2,19 +2,10 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <inttypes.h>
 
-#include "protocol/feature.h"
 #include "lib/transact_rig.h"
 #include "storage/gate/claims.h"
 
 #define S_MANY 100
-
-static void
-s_start (void)
-{
-    s_set_up ();
-    s_set_view (s_one, 2, FEATURE_SHARED_COMMITS);
-    s_set_view (s_two, 2, FEATURE_SHARED_COMMITS);
-}
 
 static void
 s_command (const char *text, const char *options)
@@ -61,7 +52,7 @@ s_lock (const char *name)
     return s_text (answer.version);
 }
 
-TEST_CASE ("shared commits", .setup = s_start, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
+TEST_CASE ("shared commits", .setup = s_set_up, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
 
 //  ------------------------------------------------------------------------------------------------
 //  Increments and collections

@@ -78,7 +78,6 @@ TEST (an_invalid_record_prevents_all)
         const char *map, *key, *value, *options, *text;
     } cases[] = {
         { OP_GET, ZGRID_MALFORMED, "m", "b", NULL, "", "only GET" },
-        { OP_INCR, ZGRID_BADOP, "m", "b", NULL, "", "release 0.5" },
         { OP_GETDEL, ZGRID_MALFORMED, "m", "b", NULL, "", "only PUT, DEL" },
         { OP_PUT, ZGRID_MALFORMED, "m", NULL, "1", "", "key" },
         { OP_PUT, ZGRID_MALFORMED, "m", "b", NULL, "", "value" },
@@ -140,14 +139,6 @@ TEST_LOOP (a_map_beyond_the_limit_prevents_all, 0, 2)
         s_add (OP_PUT, _i ? "b" : "a", "1", "");
     }
     s_expect_error (ZGRID_TOOBIG, "limits.maps");
-}
-
-TEST (a_cluster_has_to_finish_its_upgrade)
-{
-    s_close_router (s_one);
-    s_open_router (s_one, FEATURE_TRANSACT - 1);
-    s_put_all ("1");
-    s_expect_error (ZGRID_BADOP, "zgrid upgrade finish");
 }
 
 TEST (transactions_on_the_same_keys_run_in_order_without_conflicts)
@@ -290,7 +281,7 @@ static void
 s_remove_second_member (void)
 {
     buf_t report = BUF_INIT;
-    s_set_view (s_one, 1, FEATURE_TRANSACT);
+    s_set_view (s_one, 1);
     storage_t *storage = s_rig.storage[0];
     for (uint32_t at = 0; at < S_PARTITIONS; at++)
         lock_index_visit (intents_index (storage, &storage->partitions[at]), s_report_orphan, &report);
@@ -384,8 +375,6 @@ static void
 s_set_up_job (void)
 {
     s_set_up ();
-    s_set_view (s_one, 2, FEATURE_JOBS);
-    s_set_view (s_two, 2, FEATURE_JOBS);
     rig_command (&s_rig, "RPUSH b job");
     memcpy (s_receipt, answer_text (rig_do (&s_rig, OP_TAKE, "b", NULL, "px=500")) + 1, sizeof s_receipt - 1);
 }
@@ -420,17 +409,12 @@ TEST_LOOP (a_job_is_finished_or_returned_whenever_its_lease_ends, 0, 4)
 
 TEST (a_push_that_would_fail_prevents_the_transaction)
 {
-    s_finish_job ("");
-    s_expect_error (ZGRID_BADOP, "0.5");
     s_add (OP_PUT, "c", "text", "");
     s_finish_job ("queue");
     s_expect_error (ZGRID_WRONGTYPE, "stores a string");
     rig_do (&s_rig, OP_PUT, "{c}.zgrid-delayed", "text", "");
     s_finish_job ("queue delay=5");
     s_expect_error (ZGRID_WRONGTYPE, "another type");
-    s_reset (); // Back to level 3
-    s_finish_job ("queue");
-    s_expect_error (ZGRID_BADOP, "0.4");
 }
 
 TEST (a_prepared_push_locks_the_schedule)
@@ -475,7 +459,6 @@ TEST (workers_drain_a_backlog_that_fills_the_memory)
     config.memory_limit = 1U << 20;
     s_tear_down ();
     s_open_with (&config);
-    s_set_view (s_one, 2, FEATURE_JOBS);
     while (rig_command (&s_rig, "RPUSH b x*1000").status == ZGRID_OK)
         ;
     memcpy (s_receipt, answer_text (rig_do (&s_rig, OP_TAKE, "b", NULL, "")) + 1, sizeof s_receipt - 1);

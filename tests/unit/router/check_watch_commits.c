@@ -3,7 +3,6 @@
 #include "base/mem.h"
 #include "data/partition/intent.h"
 #include "lib/watch_rig.h"
-#include "protocol/feature.h"
 #include "protocol/slot.h"
 
 #define S_WAIT 60000
@@ -291,17 +290,13 @@ TEST (a_sync_ends_the_request_that_it_replaces)
     ck_assert_uint_eq (s_all[0].count, 1);
 }
 
-TEST (a_watch_gains_whole_commits_when_the_upgrade_is_finished)
+TEST (a_watch_can_switch_to_whole_commits_but_not_back)
 {
-    s_stop ();
-    s_view->level = FEATURE_WHOLE_COMMITS - 1;
-    s_start (bytes_of (NULL, 0), false);
-    ck_assert_int_eq (s_ask_in ("m", NULL, NULL, (options_t) { .given = OPT_rows }), ZGRID_BADOP);
+    s_flags = 0;
     s_open ("p", 0);
     s_commit_half ();
     s_expect ("p{a}=1");
-    s_view->level = FEATURE_WHOLE_COMMITS;
-    s_publish_view ();
+    s_flags = OPT_commits;
     s_put ("pfree", "2");
     ck_assert_int_eq (s_ask (S_WAIT, 1), ZGRID_OK);
     s_step_part ("p{b}", "1", true);

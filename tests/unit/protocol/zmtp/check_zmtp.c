@@ -397,14 +397,13 @@ TEST (a_ping_is_answered_sealed)
     curve_destroy (&client.curve);
 }
 
-//  libzmq uses the flag 2. Release 0.2 used 4, which is still understood.
-TEST_LOOP (sealed_commands_have_the_flag_of_libzmq, 0, 2)
+TEST (sealed_commands_have_the_flag_of_libzmq)
 {
     zmtp_t client;
     zmtp_frame_t frame;
     uint8_t flags, sealed[2 + CURVE_SEAL + 7] = { 0, CURVE_SEAL + 7 };
     ck_assert_ptr_null (s_meet (&client, true, true, 1000));
-    curve_seal (client.curve, _i ? 4 : 2, bytes_of ("\4PING\0\1", 7), sealed + 2);
+    curve_seal (client.curve, 2, bytes_of ("\4PING\0\1", 7), sealed + 2);
     ck_assert (zmtp_frame (bytes_of (sealed, sizeof sealed), &frame));
     ck_assert (zmtp_unseal (&s_server, sealed, &frame) && frame.command && !frame.more);
     ck_assert (zmtp_command (&s_server, bytes_of (sealed + frame.header, frame.size), &s_out));

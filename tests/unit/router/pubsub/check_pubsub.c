@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/text/glob.h"
-#include "protocol/feature.h"
 #include "lib/test.h"
 #include "base/mem.h"
 #include "router/pubsub/pubsub.h"
@@ -142,14 +141,10 @@ s_view (int nodes)
     return view;
 }
 
-static uint64_t s_early_max;
-
 static void
 s_make (s_node_t *self, int at)
 {
-    pubsub_config_t config = {
-        .node = (node_id_t) at + 1, .message_max = 1000, .early_message_max = s_early_max, .idle_max = 10000
-    };
+    pubsub_config_t config = { .node = (node_id_t) at + 1, .message_max = 1000, .idle_max = 10000 };
     pubsub_port_t port = { self, s_send, s_follow, NULL, NULL };
     self->pubsub = pubsub_new (&config, &port);
     subscribers_port_t changes = pubsub_subscribers_port (self->pubsub);
@@ -420,35 +415,12 @@ TEST (requests_are_answered_or_refused)
     ck_assert_uint_eq (pubsub_stats (s_nodes[0].pubsub)->refused, 8);
 }
 
-TEST (large_messages_wait_for_the_format_level)
-{
-    static const uint8_t text[101];
-    value_t small = value_bytes (bytes_of (text, 100)), large = value_bytes (bytes_of (text, 101));
-    s_tear_down ();
-    s_early_max = 100;
-    s_set_up ();
-    s_early_max = 0;
-    ck_assert_uint_eq (s_answer (0, OP_PUBLISH, "news", &small, NULL).status, ZGRID_OK);
-    ck_assert_uint_eq (s_answer (0, OP_PUBLISH, "news", &large, NULL).status, ZGRID_TOOBIG);
-    view_t *view = s_view (NODES);
-    view->level = PUBSUB_LARGE_LEVEL;
-    pubsub_set_view (s_nodes[0].pubsub, view);
-    view_destroy (&view);
-    ck_assert_uint_eq (s_answer (0, OP_PUBLISH, "news", &large, NULL).status, ZGRID_OK);
-}
-
-TEST_LOOP (long_channel_names_wait_for_the_format_level, FEATURE_LONG_CHANNELS - 1, FEATURE_LONG_CHANNELS + 1)
+TEST (a_channel_name_may_be_longer_than_a_native_subscription)
 {
     char name[TOPIC_SHORT_NAME_MAX + 2] = "";
     value_t message = value_bytes (bytes_str ("text"));
-    view_t *view = s_view (NODES);
-    view->level = (uint8_t) _i;
-    pubsub_set_view (s_nodes[0].pubsub, view);
-    view_destroy (&view);
     memset (name, 'x', sizeof name - 1);
-    ck_assert_uint_eq (s_answer (0, OP_PUBLISH, name + 1, &message, NULL).status, ZGRID_OK);
-    ck_assert_uint_eq (s_answer (0, OP_PUBLISH, name, &message, NULL).status,
-                       _i < FEATURE_LONG_CHANNELS ? ZGRID_MALFORMED : ZGRID_OK);
+    ck_assert_uint_eq (s_answer (0, OP_PUBLISH, name, &message, NULL).status, ZGRID_OK);
 }
 
 TEST (channels_and_patterns_of_the_whole_cluster_are_listed)

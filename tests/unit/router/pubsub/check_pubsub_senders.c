@@ -31,7 +31,6 @@ s_lose_member (s_fate_t fate)
                             .quarantined = fate == S_IS_CUT_OFF ? LINK_REPLICATION : LINK_NONE };
     view_t *view = view_new (4);
     ck_assert (view && view_add_member (view, &gone));
-    view->level = FEATURE_MESSAGE_TALLIES;
     s_mesh_drops = true;
     pubsub_set_view (s_local, view);
     view_destroy (&view);
@@ -50,7 +49,7 @@ s_hear_new_process (void)
 static void
 s_restart_member (void)
 {
-    s_set_view (FEATURE_MESSAGE_TALLIES, 0);
+    s_set_view (0);
     s_run (500);
     s_hear_new_process ();
     s_run (2 * TALLY_REPEAT_MS);
@@ -66,9 +65,9 @@ s_wait_for_verdict (void)
 static void
 s_start_with_replica (const char *mode, const char *subscription)
 {
-    s_start (mode, FEATURE_MESSAGE_TALLIES, subscription);
+    s_start (mode, subscription);
     s_master = 1;
-    s_set_view (FEATURE_MESSAGE_TALLIES, 0);
+    s_set_view (0);
     s_run (2 * TALLY_REPEAT_MS);
 }
 
@@ -77,7 +76,7 @@ TEST_LOOP (a_member_that_vanishes_with_its_very_first_message_disconnects_subscr
     if (_i)
         s_start_with_replica ("single", "SUBSCRIBE news\r\n");
     else
-        s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "SUBSCRIBE news\r\n");
+        s_start ("sentinel", "SUBSCRIBE news\r\n");
     s_client_publishes ("news");
     s_lose_member (S_CRASHES);
     s_wait_for_verdict ();
@@ -168,28 +167,24 @@ TEST_LOOP (an_unanswered_announcement_ends_only_while_the_member_has_a_lease, 0,
     ck_assert (pubsub_may_acknowledge (s_remote) == _i && !s_is_open (s_client));
 }
 
-TEST_LOOP (only_a_replica_in_sentinel_mode_waits_with_its_first_acknowledgement, 0, 3)
+TEST_LOOP (only_a_replica_in_sentinel_mode_waits_with_its_first_acknowledgement, 0, 2)
 {
     if (_i == 0)
         s_start_with_replica ("single", "PING\r\n");
     else
-        s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "PING\r\n");
-    if (_i == 2) { // Older members do not detect losses at all
-        s_master = 1;
-        s_set_view (FEATURE_MESSAGE_TALLIES - 1, 0);
-    }
+        s_start ("sentinel", "PING\r\n");
     s_client_publishes ("news");
     ck_assert (pubsub_may_acknowledge (s_remote));
 }
 
 TEST (a_replica_in_another_mode_counts_as_a_publisher_from_its_start)
 {
-    s_start_without_subscribers ("sentinel", FEATURE_MESSAGE_TALLIES);
+    s_start_without_subscribers ("sentinel");
     subscribers_destroy (&s_mesh);
     pubsub_destroy (&s_remote);
     s_remote = s_new_member (2, false, &s_mesh_queue, &s_mesh);
     s_master = 1;
-    s_set_view (FEATURE_MESSAGE_TALLIES, 0);
+    s_set_view (0);
     s_send (s_client, "SUBSCRIBE news\r\n");
     s_run (2 * TALLY_REPEAT_MS);
     ck_assert (s_is_open (s_client));
@@ -203,7 +198,7 @@ TEST_LOOP (a_member_that_was_suspected_may_have_missed_an_announcement, 0, 2)
     s_start_with_replica ("sentinel", "SUBSCRIBE news\r\n");
     s_mesh_drops = !_i;
     s_generation++;
-    s_set_view (FEATURE_MESSAGE_TALLIES, 0);
+    s_set_view (0);
     s_run (2 * TALLY_REPEAT_MS); // A report settles the question
     s_lose_member (S_CRASHES);
     s_wait_for_verdict ();
@@ -222,7 +217,7 @@ TEST (a_crash_disconnects_the_subscribers_of_key_events)
 
 TEST_LOOP (those_who_subscribe_after_a_crash_stay_connected, 0, 2)
 {
-    s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "PING\r\n");
+    s_start ("sentinel", "PING\r\n");
     s_client_publishes ("news");
     s_run (S_STEP_MS);
     s_lose_member (S_CRASHES);
@@ -235,7 +230,7 @@ TEST_LOOP (those_who_subscribe_after_a_crash_stay_connected, 0, 2)
 
 TEST_LOOP (a_planned_stop_disconnects_subscribers_only_if_its_final_report_is_lost, 0, 2)
 {
-    s_start ("single", FEATURE_MESSAGE_TALLIES, "SUBSCRIBE news\r\n");
+    s_start ("single", "SUBSCRIBE news\r\n");
     s_mesh_drops = _i;
     s_client_publishes ("news");
     pubsub_finish (s_remote);
@@ -264,7 +259,7 @@ TEST_LOOP (a_lasting_cut_disconnects_subscribers, 0, 2)
 
 TEST (an_unconfirmed_subscription_survives_the_end_of_a_member)
 {
-    s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "PING\r\n");
+    s_start ("sentinel", "PING\r\n");
     s_client_publishes ("news");
     s_mesh_is_cut = true;
     s_send (s_client, "SUBSCRIBE news\r\n");
@@ -279,10 +274,10 @@ TEST (an_unconfirmed_subscription_survives_the_end_of_a_member)
 //  Without subscribers, this member has asked for no reports, and so does not know the earlier process.
 TEST_LOOP (a_restart_is_a_loss_for_the_first_subscriber_too, 0, 2)
 {
-    s_start_without_subscribers ("single", FEATURE_MESSAGE_TALLIES);
+    s_start_without_subscribers ("single");
     if (_i) { // An earlier outage
         s_lose_member (S_CRASHES);
-        s_set_view (FEATURE_MESSAGE_TALLIES, 0);
+        s_set_view (0);
     }
     s_run (500);
     s_mesh_is_cut = true;
@@ -294,24 +289,15 @@ TEST_LOOP (a_restart_is_a_loss_for_the_first_subscriber_too, 0, 2)
     ck_assert (!s_is_open (s_client));
 }
 
-TEST (the_first_reports_after_an_upgrade_are_not_a_loss)
-{
-    s_start ("single", FEATURE_MESSAGE_TALLIES - 1, "SUBSCRIBE news\r\n");
-    s_set_view (FEATURE_MESSAGE_TALLIES, 0);
-    s_wait_for_verdict ();
-    ck_assert (s_is_open (s_client));
-}
-
 TEST (a_member_that_returns_unheard_and_is_then_removed_disconnects_subscribers)
 {
-    s_start ("single", FEATURE_MESSAGE_TALLIES, "SUBSCRIBE news\r\n");
+    s_start ("single", "SUBSCRIBE news\r\n");
     s_lose_member (S_CRASHES);
     s_run (2 * TALLY_REPEAT_MS);
-    s_set_view (FEATURE_MESSAGE_TALLIES, 0);
+    s_set_view (0);
     s_client_publishes ("news");
     view_t *view = view_new (4);
     ck_assert (view);
-    view->level = FEATURE_MESSAGE_TALLIES;
     pubsub_set_view (s_local, view);
     view_destroy (&view);
     s_wait_for_verdict ();
@@ -320,7 +306,7 @@ TEST (a_member_that_returns_unheard_and_is_then_removed_disconnects_subscribers)
 
 TEST (a_quick_restart_does_not_hide_a_crash)
 {
-    s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "SUBSCRIBE news\r\n");
+    s_start ("sentinel", "SUBSCRIBE news\r\n");
     s_client_publishes ("news");
     s_run (S_STEP_MS);
     s_mesh_drops = true;

@@ -33,7 +33,7 @@ static const struct {
 
 TEST_LOOP (losing_the_only_message_between_members_disconnects, 0, 3)
 {
-    s_start ("sentinel", FEATURE_MESSAGE_TALLIES, s_kinds[_i].subscription);
+    s_start ("sentinel", s_kinds[_i].subscription);
     s_publish (s_remote, s_kinds[_i].channel);
     s_drop_for_a_while (&s_mesh_drops);
     s_expect_disconnect ();
@@ -41,7 +41,7 @@ TEST_LOOP (losing_the_only_message_between_members_disconnects, 0, 3)
 
 TEST_LOOP (losing_a_message_within_the_member_disconnects, 0, 2)
 {
-    s_start ("single", FEATURE_MESSAGE_TALLIES, "SUBSCRIBE news\r\n");
+    s_start ("single", "SUBSCRIBE news\r\n");
     s_publish (_i ? s_local : s_remote, "news");
     s_drop_for_a_while (&s_local_drops);
     s_expect_disconnect ();
@@ -50,7 +50,7 @@ TEST_LOOP (losing_a_message_within_the_member_disconnects, 0, 2)
 //  The queue is full from before the subscription until after the message, so the first report is lost too.
 TEST (losing_a_message_right_after_the_subscription_disconnects)
 {
-    s_start ("single", FEATURE_MESSAGE_TALLIES, "PING\r\n");
+    s_start ("single", "PING\r\n");
     s_local_drops = true;
     s_send (s_client, "SUBSCRIBE news\r\n");
     s_run (SUBSCRIPTIONS_BARRIER_MS + 500);
@@ -61,7 +61,7 @@ TEST (losing_a_message_right_after_the_subscription_disconnects)
 
 TEST (lost_key_events_disconnect_their_subscribers)
 {
-    s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "SUBSCRIBE __keyevent@0__:set\r\n");
+    s_start ("sentinel", "SUBSCRIBE __keyevent@0__:set\r\n");
     s_write_key ();
     s_run (2 * TALLY_REPEAT_MS);
     ck_assert (s_is_open (s_client));
@@ -72,7 +72,7 @@ TEST (lost_key_events_disconnect_their_subscribers)
 
 TEST_LOOP (a_pattern_is_not_disconnected_for_channels_that_it_never_receives, 0, 2)
 {
-    s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "PSUBSCRIBE *\r\n");
+    s_start ("sentinel", "PSUBSCRIBE *\r\n");
     s_write_key ();
     s_publish (s_remote, "\1news");
     s_drop_for_a_while (_i ? &s_mesh_drops : &s_local_drops);
@@ -90,7 +90,7 @@ TEST_LOOP (a_pattern_is_not_disconnected_for_channels_that_it_never_receives, 0,
 static void
 s_subscribe_during_a_cut (int kind)
 {
-    s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "PING\r\n");
+    s_start ("sentinel", "PING\r\n");
     s_remote_ahead = 3600000;
     s_run (S_STEP_MS);
     s_mesh_is_cut = true;
@@ -147,7 +147,7 @@ TEST_LOOP (subscribing_during_a_cut_is_not_a_loss, 0, 3)
 
 TEST_LOOP (a_key_event_that_was_skipped_for_lack_of_subscribers_is_a_loss_if_there_was_one, 0, 2)
 {
-    s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "PING\r\n");
+    s_start ("sentinel", "PING\r\n");
     s_mesh_is_cut = true;
     s_events_skipped_at = s_now;
     s_run (200);
@@ -175,14 +175,14 @@ TEST (losing_the_first_report_does_not_hide_a_loss)
 TEST (the_join_of_a_third_member_does_not_hide_a_loss)
 {
     const tally_entry_t first = { .count = 300, .since_join = 2, .before_join_age = 20, .last_age = 1 };
-    s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "PING\r\n");
+    s_start ("sentinel", "PING\r\n");
     ck_assert (tally_shows_early_loss (&first, 50, 5000));
     ck_assert (!tally_shows_early_loss (&first, 2, 10));
 }
 
 TEST (key_events_that_only_another_gateway_wanted_are_not_a_loss)
 {
-    s_start ("single", FEATURE_MESSAGE_TALLIES, "PING\r\n");
+    s_start ("single", "PING\r\n");
     const gateway_port_t port = { .follow = s_gateway_follows, .index = 1 };
     gateway_t *other = gateway_new (gateway_config (s_gateway), &port);
     subscriptions_watch (gateway_subscriptions (other), 0, true);
@@ -197,7 +197,7 @@ TEST (key_events_that_only_another_gateway_wanted_are_not_a_loss)
 
 TEST (an_outage_without_messages_disconnects_nobody)
 {
-    s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "SUBSCRIBE news\r\n");
+    s_start ("sentinel", "SUBSCRIBE news\r\n");
     s_publish (s_remote, "news");
     s_run (S_STEP_MS);
     s_drop_for_a_while (&s_mesh_drops);
@@ -209,7 +209,7 @@ TEST (an_outage_without_messages_disconnects_nobody)
 //  A report from the first subscription is still in flight when the second one starts.
 TEST (messages_between_two_subscriptions_are_not_a_loss)
 {
-    s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "SUBSCRIBE news\r\n");
+    s_start ("sentinel", "SUBSCRIBE news\r\n");
     s_publish (s_remote, "news");
     pubsub_turn (s_remote, s_now);
     s_send (s_client, "UNSUBSCRIBE news\r\n");
@@ -223,16 +223,16 @@ TEST (messages_between_two_subscriptions_are_not_a_loss)
 
 TEST (a_message_in_an_unsent_batch_is_not_a_loss)
 {
-    s_start ("sentinel", FEATURE_MESSAGE_TALLIES, "SUBSCRIBE news\r\n");
+    s_start ("sentinel", "SUBSCRIBE news\r\n");
     s_publish (s_remote, "news");
     pubsub_sync_member (s_remote, bytes_of ("stoken", 7));
     s_run (2 * TALLY_REPEAT_MS);
     ck_assert (s_is_open (s_client));
 }
 
-TEST_LOOP (the_default_mode_and_earlier_levels_keep_their_subscribers, 0, 2)
+TEST (the_default_mode_keeps_its_subscribers)
 {
-    s_start (_i ? "sentinel" : "default", (uint8_t) (FEATURE_MESSAGE_TALLIES - _i), "SUBSCRIBE news\r\n");
+    s_start ("default", "SUBSCRIBE news\r\n");
     s_publish (s_remote, "news");
     s_drop_for_a_while (&s_mesh_drops);
     ck_assert (s_is_open (s_client));

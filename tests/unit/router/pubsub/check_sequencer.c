@@ -161,7 +161,7 @@ TEST (no_wait_lasts_forever)
 TEST (scripts_count_channels_and_patterns)
 {
     audience_t *audience = s_members[0].audience;
-    audience_set_limits (audience, (message_limits_t) { .message_max = 4 });
+    audience_set_message_max (audience, 4);
     audience_set_count (audience, TOPIC_CHANNEL, bytes_str ("news"), 2);
     audience_set_count (audience, TOPIC_PATTERN, bytes_str ("n*"), 3);
     ck_assert_int_eq (s_count ("news", "text"), 5);

@@ -3,7 +3,6 @@
 #ifndef REDIS_SUBSCRIBERS_H_INCLUDED
 #define REDIS_SUBSCRIBERS_H_INCLUDED
 
-#include "protocol/feature.h"
 #include "two_members.h"
 
 static redis_connection_t *s_bystander;
@@ -33,20 +32,20 @@ s_is_open (const redis_connection_t *client)
 }
 
 static void
-s_start_without_subscribers (const char *mode, uint8_t level)
+s_start_without_subscribers (const char *mode)
 {
     gateway_config_t config = redis_rig_config ();
     config.sentinel_mode = strcmp (mode, "sentinel") == 0;
     config.single_mode = strcmp (mode, "single") == 0;
     config.server_port = 2; // The rig's clients connect to this port
     s_set_up (config);
-    s_set_view (level, 0);
+    s_set_view (0);
 }
 
 static void
-s_start (const char *mode, uint8_t level, const char *subscription)
+s_start (const char *mode, const char *subscription)
 {
-    s_start_without_subscribers (mode, level);
+    s_start_without_subscribers (mode);
     s_bystander = redis_connection_new (s_gateway, "127.0.0.1:3", "127.0.0.1:2", NULL);
     s_send (s_bystander, "SUBSCRIBE other\r\nPSUBSCRIBE *other\r\n");
     s_send (s_client, subscription);

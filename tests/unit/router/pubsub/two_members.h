@@ -130,7 +130,7 @@ s_write_key (void)
 }
 
 static void
-s_set_view (uint8_t level, uint32_t restored)
+s_set_view (uint32_t restored)
 {
     const map_settings_t settings = { .name = "default", .min_sync = 1, .events = MAP_EVENT_ALL };
     view_t *view = view_new (4);
@@ -145,7 +145,6 @@ s_set_view (uint8_t level, uint32_t restored)
     for (uint32_t at = 0; at < view->partitions; at++)
         view->parts[at].primary = s_master;
     view->version = s_now;
-    view->level = level;
     view->restored = restored;
     pubsub_set_view (s_local, view);
     pubsub_set_view (s_remote, view);

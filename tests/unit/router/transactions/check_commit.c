@@ -119,7 +119,7 @@ typedef struct {
     commit_t *commit;
     buf_t conditions, records;
     intent_list_t c, r;
-    bool may_probe, is_sliced;
+    bool is_sliced;
 } s_work_t;
 
 static const char *const s_names[S_KEYS] = { "a", "b", "c", "d", "e", "f" };
@@ -149,7 +149,6 @@ s_start (s_work_t *self)
     self->r.bytes = buf_bytes (&self->records);
     commit_request_t request = { .conditions = self->c,
                                  .records = self->r,
-                                 .may_probe = self->may_probe,
                                  .slice_bytes = self->is_sliced,
                                  .until = s_rig.moment.now + 5000 };
     self->commit = commit_new (&port, ++s_serial, &request, s_rig.moment.now);
@@ -807,7 +806,7 @@ TEST_LOOP (a_resolver_does_not_skip_a_slice, 0, 12)
 //  A key is created and removed between the two rounds of that many attempts.
 TEST_LOOP (reads_take_locks_only_after_repeated_conflicts, 0, 4)
 {
-    s_work_t work = { .may_probe = true };
+    s_work_t work = { 0 };
     bool has_locked = false;
     s_if (&work, "a", 0);
     s_add (&work, OP_GET, "b", NULL);
@@ -826,7 +825,7 @@ TEST_LOOP (reads_take_locks_only_after_repeated_conflicts, 0, 4)
 
 TEST (a_read_that_was_slow_takes_locks_after_its_first_conflict)
 {
-    s_work_t work = { .may_probe = true };
+    s_work_t work = { 0 };
     bool has_locked = false;
     s_if (&work, "a", 0);
     s_add (&work, OP_GET, "b", NULL);

@@ -72,7 +72,7 @@ static void
 s_write_reply (buf_t *out, const s_pending_t *pending)
 {
     static const meta_t metas[] = { { .given = 0 },
-                                    { .given = META_claimed },
+                                    { .given = META_refusal, .refusal = REFUSAL_CLAIMED },
                                     { .given = META_refusal, .refusal = REFUSAL_ENDED_BELOW_MIN_SYNC } };
     if (s_one_in (s_fault_odds)) {
         unsigned status = s_random_status ();
@@ -123,7 +123,6 @@ s_random_request (buf_t *records, const view_t *view)
     request.has_session = request.brief && !s_one_in (4);
     request.is_native = request.brief || s_one_in (2);
     request.defers = !request.is_native && s_one_in (2);
-    request.may_probe = !s_one_in (4);
     request.is_stale = s_one_in (20);
     request.slice_bytes = s_one_in (4);
     request.view = s_one_in (3) ? view : NULL;
