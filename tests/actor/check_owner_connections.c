@@ -5,6 +5,7 @@
 #include "actors/net/owner_connections.h"
 #include "host/context.h"
 #include "lib/test.h"
+#include "protocol/zmtp/zmtp_slices.h"
 
 #define S_NODE 7
 
@@ -61,12 +62,19 @@ s_turn (void)
     return replied;
 }
 
+//  Skips the offer of slices, with which every connection begins.
 static zmsg_t *
 s_await_request (void)
 {
-    while (!(zsock_events (s_member) & ZMQ_POLLIN))
-        ck_assert (!s_turn ());
-    return zmsg_recv (s_member);
+    for (;;) {
+        while (!(zsock_events (s_member) & ZMQ_POLLIN))
+            ck_assert (!s_turn ());
+        zmsg_t *request = zmsg_recv (s_member);
+        zmsg_first (request);
+        if (!zframe_streq (zmsg_next (request), ZMTP_SLICE_TAG))
+            return request;
+        zmsg_destroy (&request);
+    }
 }
 
 static void
@@ -78,16 +86,13 @@ s_expect_reply (uint64_t mark, const char *text)
     ck_assert_str_eq (s_reply, text);
 }
 
-//  The connection is ready only after its PING has been answered.
+//  The connection is ready once the member has answered its PING or its request for progress reports.
 static void
 s_become_ready (void)
 {
     unsigned before = s_ready_calls;
     zmsg_t *ping = s_await_request ();
-    ck_assert (!owner_connections_is_ready (s_owners, S_NODE, 0, s_now));
     zmsg_send (&ping, s_member);
-    ping = s_await_request (); // Asking has sent a second one
-    zmsg_destroy (&ping);
     while (s_ready_calls == before)
         ck_assert (!s_turn ());
     ck_assert (owner_connections_is_ready (s_owners, S_NODE, 0, s_now));
@@ -104,6 +109,7 @@ TEST_CASE ("owner_connections", .setup = s_setup, .teardown = s_teardown, .timeo
 TEST (only_a_body_with_a_mark_has_an_envelope)
 {
     ck_assert (!s_send (0, "early"));
+    ck_assert (!owner_connections_is_ready (s_owners, S_NODE, 0, s_now));
     s_become_ready ();
     ck_assert (s_send (0, "plain") && s_send (5, "marked"));
     zmsg_t *plain = s_await_request (), *marked = s_await_request (), *again = zmsg_dup (plain);

@@ -7,6 +7,7 @@
 #include "actors/runtime/storage_msg.h"
 #include "router/clients/push.h"
 #include "lib/test.h"
+#include "protocol/zmtp/zmtp_slices.h"
 #include "protocol/slot.h"
 #include "protocol/status.h"
 #include "talk.h"
@@ -244,6 +245,21 @@ s_answer (zsock_t *socket, uint64_t id, unsigned status, int64_t value, const ch
     buf_clear (&body);
 }
 
+//  Skips the offer of slices, with which every connection to another member begins.
+static zmsg_t *
+s_receive (zsock_t *socket)
+{
+    for (;;) {
+        zmsg_t *message = zmsg_recv (socket);
+        ck_assert_ptr_nonnull (message);
+        zmsg_first (message);
+        zframe_t *tag = zmsg_next (message);
+        if (!tag || !zframe_streq (tag, ZMTP_SLICE_TAG))
+            return message;
+        zmsg_destroy (&message);
+    }
+}
+
 //  Takes what comes to one: the first record of it. Signs of life are given on the way.
 static request_t
 s_take (zsock_t *socket)
@@ -252,8 +268,7 @@ s_take (zsock_t *socket)
     request_t request;
     zmsg_destroy (&s_rig.taken);
     zframe_destroy (&s_rig.body);
-    s_rig.taken = zmsg_recv (socket);
-    ck_assert_ptr_nonnull (s_rig.taken);
+    s_rig.taken = s_receive (socket);
     zframe_t *last = zmsg_last (s_rig.taken);
     zmsg_remove (s_rig.taken, last);
     s_rig.body = last;
@@ -274,7 +289,7 @@ s_answer_all (zsock_t *socket)
     mp_reader_t reader;
     request_t request;
     buf_t body = BUF_INIT;
-    zmsg_t *message = zmsg_recv (socket);
+    zmsg_t *message = s_receive (socket);
     zframe_t *last = zmsg_last (message);
     ck_assert (wire_open (bytes_of (zframe_data (last), zframe_size (last)), &reader));
     wire_begin (&body);

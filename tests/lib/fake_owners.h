@@ -4,6 +4,7 @@
 #ifndef FAKE_OWNERS_H_INCLUDED
 #define FAKE_OWNERS_H_INCLUDED
 
+#include "protocol/refusal.h"
 #include "router/forward.h"
 
 #define OWNERS_MEMBERS 3

@@ -82,7 +82,7 @@ bool
 zmtp_client_send (zmtp_client_t *self, const bytes_t *frames, size_t count);
 
 //  Lets large messages travel in slices until the connection ends, in both directions. The server must be a
-//  storage actor that knows slices. Has no effect unless the connection is open.
+//  storage actor. Has no effect unless the connection is open.
 void
 zmtp_client_use_slices (zmtp_client_t *self);
 

@@ -78,6 +78,11 @@ router_reach (router_t *self)
         return S_ASK_MS;
     node_id_t nodes[REACH_MAX];
     size_t count = owner_connections_silent (self->owners, self->now, S_SILENT_MS, nodes, REACH_MAX);
+    //  A member lists no port if its endpoint for requests cannot be reached at its advertised host.
+    for (uint32_t at = 0; at < view->members_count && count < REACH_MAX; at++)
+        if (view->members[at].actors && view->members[at].id != self->node
+            && !view->members[at].client_ports[0])
+            nodes[count++] = view->members[at].id;
     for (size_t at = 0; at < count; at++)
         if (!s_was_logged (self->reach, nodes[at]))
             s_log_unreachable (self, view, nodes[at]);

@@ -126,13 +126,16 @@ s_write_key (void)
     buf_t json = BUF_INIT;
     key_event_encode (&change, &source, &json);
     pubsub_publish (s_remote, bytes_str (KEY_EVENT_CHANNEL "default"), buf_bytes (&json), false);
+    pubsub_publish (s_remote, bytes_str (KEY_EVENT_TRACKING_CHANNEL "default"), buf_bytes (&json), false);
     buf_clear (&json);
 }
 
 static void
 s_set_view (uint32_t restored)
 {
-    const map_settings_t settings = { .name = "default", .min_sync = 1, .events = MAP_EVENT_ALL };
+    const map_settings_t settings = {
+        .name = "default", .min_sync = 1, .events = MAP_EVENT_ALL, .tracking = 1
+    };
     view_t *view = view_new (4);
     ck_assert (view && view_set_map (view, &settings));
     for (node_id_t id = 1; id <= 2; id++) {
