@@ -244,9 +244,7 @@ s_bootstrap (scenario_t *self, const uint64_t *numbers)
 {
     self->members.replicas = numbers[1] >= 1 && numbers[1] <= MEMBERS_FOUNDERS ? (uint8_t) numbers[1] : 2;
     self->members.has_disks = numbers[2] != 0;
-    //  Level 1 has no data directories for members.
-    bool is_older = numbers[3] > self->members.has_disks && numbers[3] < VIEW_LEVEL;
-    bool serves = members_bootstrap (&self->members, is_older ? (uint8_t) numbers[3] : VIEW_LEVEL);
+    bool serves = members_bootstrap (&self->members, numbers[3] ? VIEW_LEVEL_OLDEST : VIEW_LEVEL);
     assert (serves || self->has_tampered);
 }
 

@@ -1,7 +1,8 @@
 //  scenario: runs a script against the cluster of members.h, and corrupts the messages of one plane on the
 //  way. A script has one command on each line. Invalid lines are ignored, and missing numbers are 0.
 //
-//      bootstrap REPLICAS DISKS LEVEL   Starts three members. LEVEL is their format level (0: the newest)
+//      bootstrap REPLICAS DISKS OLD     Starts three members. Unless OLD is 0, they have the previous
+//                                       release until they restart
 //      run MILLISECONDS
 //      do TASK MEMBER                   Starts a task of workload.c
 //      start | kill | stop | leave | check MEMBER

@@ -25,8 +25,7 @@ s_add_event (uint64_t *state, buf_t *out)
         text_printf (out, "%s %" PRIu64 " %" PRIu64 " %" PRIu64 "\n",
                      verbs[choice % (sizeof verbs / sizeof *verbs)], member, other, 1 + choice % 3);
     else
-        text_printf (out, "bootstrap %" PRIu64 " %" PRIu64 " %" PRIu64 "\n", member, other % 2,
-                     choice % VIEW_LEVEL);
+        text_printf (out, "bootstrap %" PRIu64 " %" PRIu64 " %" PRIu64 "\n", member, other % 2, choice % 2);
 }
 
 static peer_type_t

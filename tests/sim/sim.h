@@ -263,6 +263,7 @@ struct process {
     uint64_t router_wake;
     uint64_t unanswered_since[SIM_SLOTS_MAX]; // By machine: since when its router's requests are lost, or 0
     const view_t *view; // The newest its beacon showed
+    uint8_t level;      // The newest format level that its release supports
     bool leaving, stopping;
     bool stays_down;   // When it ends, no other process is started automatically
     bool is_duplicate; // It was started from a copy of a running member's disk
@@ -740,7 +741,7 @@ struct plan {
     bool followers; // Some clients follow a bank and owned tables
     uint64_t history_bytes; // 0: enough for all its changes
     bool commits;   // Some change keys of several partitions together
-    bool levels;    // Members of two releases: every other one of the first processes is old
+    bool levels;    // Some members have the previous release (sim_upgrade.h)
     bool pipelines; // A client pipelines requests for one key
     bool kept;      // Some clients keep entries
     bool owned;     // Some clients own tables
@@ -763,7 +764,6 @@ struct plan {
     bool mishaps;       // Disks are lost, damaged and copied;
     bool reckless;      // also those with the last copy
     uint64_t restart_wait; // cluster.restart_wait
-    uint8_t level;         // The newest format level of all members; 0: it depends on the workload
     uint64_t return_wait; // cluster.return_wait
     numbering_t numbering; // All 0 selects the default
     bool backup;        // Backups are made, or one is restored
@@ -856,9 +856,6 @@ void
 //  sim_plan.c: makes the plan for the schedule's seed. With 0 copies, the seed chooses their number too.
 void
     plan_make (sim_t *sim, ingredients_t with, uint32_t copies);
-//  The newest format level that the process with this index knows.
-uint8_t
-    plan_level (const plan_t *plan, uint32_t process);
 
 //  sim_scale.c: a cluster at rest: without faults, delays or drift.
 void

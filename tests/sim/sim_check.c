@@ -67,8 +67,8 @@ s_same_part (const part_t *a, const part_t *b)
 static bool
 s_same_view (const view_t *a, const view_t *b)
 {
-    if (a->cluster != b->cluster || a->version != b->version || a->cfg != b->cfg || a->era != b->era
-        || a->copies != b->copies || a->voters_count != b->voters_count
+    if (a->cluster != b->cluster || a->level != b->level || a->version != b->version || a->cfg != b->cfg
+        || a->era != b->era || a->copies != b->copies || a->voters_count != b->voters_count
         || a->voters_new_count != b->voters_new_count || a->members_count != b->members_count
         || a->partitions != b->partitions
         || memcmp (a->voters, b->voters, a->voters_count * sizeof a->voters[0])
@@ -80,10 +80,7 @@ s_same_view (const view_t *a, const view_t *b)
             return false;
     for (uint32_t at = 0; at < a->partitions; at++) {
         const part_t *one = &a->parts[at], *other = &b->parts[at];
-        //  Former members get the view at level 1, which has no standbys.
-        if (!s_same_part (one, other)
-            || (a->level == b->level
-                && (one->standby != other->standby || one->electable != other->electable)))
+        if (!s_same_part (one, other) || one->standby != other->standby || one->electable != other->electable)
             return false;
     }
     return true;
@@ -150,20 +147,6 @@ check_newest (const sim_t *sim)
     return sim->check.newest ? sim->check.views[sim->check.newest] : NULL;
 }
 
-//  At level 1 no view records a wipe, and a coordinator that dies while it commits one reports nothing.
-static bool
-s_has_silent_wipe (const view_t *before, const view_t *view)
-{
-    if (!before || before->version > view->version || view->level > 1 || view->on_lost != ON_LOST_WIPE)
-        return false;
-    for (uint32_t at = 0; at < view->partitions; at++) {
-        const part_t *part = &view->parts[at], *old = &before->parts[at];
-        if (part->reps_count == 1 && !part_has (old, part->primary) && old->learner != part->primary)
-            return true;
-    }
-    return false;
-}
-
 const view_t *
 check_view (sim_t *sim, process_t *process, const view_t *view)
 {
@@ -177,10 +160,6 @@ check_view (sim_t *sim, process_t *process, const view_t *view)
         if (!s_same_view (known, view))
             sim_fail (sim, "I1: two different views of version %" PRIu64 " were committed (n%" PRIu32 ")",
                       view->version, process->slot);
-        const member_t *own = view_member (view, process->id);
-        if (view->level != known->level && own && member_starts (own) == member_starts (&process->self))
-            sim_fail (sim, "I1: n%" PRIu32 " is a member, but has view %" PRIu64 " at format level %u",
-                      process->slot, view->version, view->level);
         return known;
     }
     known = check->views[view->version] = view_copy (view);
@@ -188,7 +167,6 @@ check_view (sim_t *sim, process_t *process, const view_t *view)
     check->view_times = s_grow (check->view_times, &check->view_times_room, view->version, sizeof (uint64_t));
     check->view_times[view->version] = sim->now;
     sim->totals.views++;
-    sim->has_wiped |= s_has_silent_wipe (check_newest (sim), view);
     for (uint32_t partition = 0; partition < view->partitions; partition++)
         if (view->parts[partition].primary)
             s_claim_epoch (sim, partition, view->parts[partition].epoch, view->parts[partition].primary);
@@ -746,7 +724,7 @@ s_voters_follow_zones (const view_t *view, uint32_t *voters, char *why, size_t s
         seats += ++members[zone] <= 2;
         votes[zone] += view_is_voter (view, view->members[at].id);
     }
-    if (zones < 3 || (*voters == 5 && seats < 5 && view->level < 3))
+    if (zones < 3)
         return true;
     if (seats < 5)
         *voters = 3;

@@ -101,7 +101,6 @@ s_can_forward (const sim_t *sim)
 static void
 s_begin_probes (sim_t *sim)
 {
-    uint8_t level = check_newest (sim)->level;
     uint32_t partition = chance_below (&s_state.chance, sim->plan.partitions);
     tool_begin (TOOL_OF_PROBES);
     for (uint32_t at = 0; at < sim->plan.partitions; at++) {
@@ -110,30 +109,27 @@ s_begin_probes (sim_t *sim)
     }
     s_add_probe (sim, OP_INCR, "counter", partition);
     //  The judge of backups expects no other locks and queues than its own.
-    if (!sim->plan.backup)
+    if (!sim->plan.backup) {
         s_add_probe (sim, OP_TRYLOCK, "lock", partition);
-    if (!sim->plan.backup && level >= FEATURE_COLLECTIONS) {
         s_add_probe (sim, OP_UPDATE, "queue", partition)->value = s_tree (bytes_str ("\x92\xa5RPUSH\xa3job"));
         s_add_probe (sim, OP_TAKE, "queue", partition);
     }
-    bool may_keep = !sim->plan.kept && !sim->plan.backup; // The same goes for kept entries
-    if (may_keep && level >= FEATURE_KEPT_ENTRIES)
+    if (!sim->plan.kept && !sim->plan.backup) { // The same goes for kept entries
         s_add_probe (sim, OP_KEEP, "kept", partition);
-    if (may_keep && level >= FEATURE_OWNED_TABLES) {
         tool_request_t *request = s_add_probe (sim, OP_OWN, "table", partition);
         request->value = s_tree (bytes_str ("\x92\xa3row\xa3one"));
         request->options.given |= OPT_reset | OPT_instance | OPT_step;
         request->options.instance = request->options.step = 1;
     }
-    if (s_can_forward (sim))
+    if (s_can_forward (sim)) {
         tool_add (TOOL_OF_PROBES, OP_SIZE, S_MAP);
-    if (s_can_forward (sim) && level >= FEATURE_WATCHES)
         tool_add (TOOL_OF_PROBES, OP_CHANGES, S_MAP);
+    }
     if (sim->ap && ap_side_is_served (sim) && !sim->plan.backup) {
         s_add_probe (sim, OP_PUT, "probe", partition)->map = SIM_AP_MAP;
         s_add_probe (sim, OP_GET, "probe", partition)->map = SIM_AP_MAP;
     }
-    if (s_can_forward (sim) && level >= FEATURE_TRANSACT)
+    if (s_can_forward (sim))
         s_add_transaction (sim);
     s_state.probing_since = sim->now;
     s_state.probe_at = sim->now + S_PROBE_INTERVAL;

@@ -226,10 +226,7 @@ s_commit (s_gateway_t *self, const intent_list_t *conditions, const intent_list_
     commit_request_t request = { .conditions = *conditions,
                                  .records = *records,
                                  .until = s_now (self) + 5000 };
-    unsigned level = self->process->view ? self->process->view->level : 0;
-    request.may_probe = level >= FEATURE_MISSING_KEY_VERSIONS;
-    request.slice_bytes = level >= FEATURE_SLICES
-                          && side->last_serial % 3 == 0; // One condition or record each
+    request.slice_bytes = side->last_serial % 3 == 0; // One condition or record each
     self->commit = commit_new (&port, side->last_serial, &request, s_now (self));
     assert (self->commit);
 }

@@ -20,7 +20,7 @@ emergency_destroy (void)
 static bool
 s_all_have_disks (sim_t *sim)
 {
-    return sim->plan.disks && !sim->plan.without_disk && check_newest (sim)->level >= FEATURE_PLANNED_STOP;
+    return sim->plan.disks && !sim->plan.without_disk;
 }
 
 static void

@@ -186,7 +186,8 @@ s_note_finding (void *arg, const finding_t *finding)
     const finding_info_t *info = finding_info (finding->kind);
     //  These hints describe how the schedule has set up its cluster.
     bool is_intended = finding->kind == FINDING_IN_MEMORY || finding->kind == FINDING_VOTERS_IN_MEMORY
-                       || finding->kind == FINDING_ZONE_QUORUM || finding->kind == FINDING_ZONE_REPLICAS;
+                       || finding->kind == FINDING_ZONE_QUORUM || finding->kind == FINDING_ZONE_REPLICAS
+                       || (finding->kind == FINDING_UPGRADE && asked->sim->plan.levels);
     if (info->level == FINDING_FAULT)
         result->fault = info->name;
     else if (info->level == FINDING_HINT && !is_intended)

@@ -133,7 +133,7 @@ s_on_timer (sim_t *sim, event_t *event)
     event_free (event);
     if (!is_current)
         return;
-    if (!view || view->level < FEATURE_KEPT_ENTRIES) {
+    if (!view) {
         s_set_timer (sim, self, 100000);
         return;
     }

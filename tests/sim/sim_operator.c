@@ -12,6 +12,7 @@
 #include "sim_procedure.h"
 #include "sim_tool.h"
 #include "sim_trouble.h"
+#include "sim_upgrade.h"
 
 #define S_PATIENCE (60 * SIM_SECOND) // For one step, once the faults are over
 #define S_COMMAND_MAX 100
@@ -181,7 +182,7 @@ static const procedure_t *
 s_choose (sim_t *sim)
 {
     ingredients_t with = sim->plan.ingredients;
-    if (sim->plan.levels && !s_state.begun)
+    if (upgrade_is_left_to_operator (sim) && !s_state.begun)
         return &procedure_upgrade;
     const procedure_t *last = with & WITH (readopt)     ? &procedure_adopt_twice
                               : with & WITH (returners) ? &procedure_force_quorum_and_return

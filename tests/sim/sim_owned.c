@@ -382,7 +382,7 @@ s_on_timer (sim_t *sim, event_t *event)
     bool is_current = event->a == *timer && !self->has_ended;
     const view_t *view = check_newest (sim);
     event_free (event);
-    if (is_current && (!view || view->level < FEATURE_OWNED_TABLES))
+    if (is_current && !view)
         s_set_timer (sim, client, timer, 100000);
     else if (is_current && client < S_TABLES)
         s_act (sim, &self->tables[client]);

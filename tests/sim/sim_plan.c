@@ -165,35 +165,6 @@ s_fit_migrations (plan_t *plan, uint64_t seed, bool restores)
         plan->pace = (plan->move_bytes ? plan->move_bytes : 20000) * choose_between (seed, "pace", 1, 8);
 }
 
-static bool
-s_needs_newest_level (const plan_t *plan)
-{
-    return plan->disks || plan->later || plan->partial || plan->full || plan->transacts || plan->joined
-           || plan->watches || plan->collections || plan->gateways || plan->settings || plan->followers
-           || plan->zones || plan->pipelines || plan->owned
-           || plan->ingredients & (WITH (retries) | WITH (repair) | WITH (thin));
-}
-
-uint8_t
-plan_level (const plan_t *plan, uint32_t process)
-{
-    //  The first member that starts again is older than it was. With a disk, it would wait for its release
-    //  forever.
-    bool is_old = process == 1 || (process == plan->slots && !plan->disks);
-    if (plan->levels)
-        return is_old ? 1 : VIEW_LEVEL;
-    return plan->level ? plan->level : s_needs_newest_level (plan) ? VIEW_LEVEL : 1;
-}
-
-static void
-s_choose_level (plan_t *plan, uint64_t seed)
-{
-    uint8_t oldest = plan->kept ? FEATURE_KEPT_ENTRIES : 1;
-    plan->level = s_needs_newest_level (plan) || choose_if (seed, "newest level", 0.5)
-                      ? VIEW_LEVEL
-                      : (uint8_t) choose_between (seed, "level", oldest, VIEW_LEVEL);
-}
-
 static uint64_t
 s_choose_megabits (uint64_t seed, ingredients_t with)
 {
@@ -250,5 +221,4 @@ plan_make (sim_t *sim, ingredients_t with, uint32_t copies)
     //  Only these ingredients have the default lease, which is long enough for members in different regions.
     if (with & (WITH (repair) | WITH (partial)) && choose_if (seed, "distant members", 0.3))
         plan->distance = choose_between (seed, "distance", 10000, 50000);
-    s_choose_level (plan, seed);
 }

@@ -13,6 +13,7 @@
 #include "sim_ports.h"
 #include "sim_pubsub.h"
 #include "sim_settings.h"
+#include "sim_upgrade.h"
 #include "storage/budgets/budgets.h"
 
 //  ------------------------------------------------------------------------------------------------
@@ -107,10 +108,7 @@ s_after (process_t *self)
     uint64_t next = cluster_tick (self->cluster, local);
     const view_t *view = cluster_view (self->cluster);
     bool has_time = cluster_time_state (self->cluster) == CLUSTER_TIME_KNOWN;
-    //  A removed member gets its last view at format level 1, so that copy must not become the shared one.
-    bool is_early_farewell = view && !view_member (view, self->id)
-                             && (view->version > sim->check.newest || !sim->check.views[view->version]);
-    if (view && has_time && !is_early_farewell && (!self->view || view->version != self->view->version)) {
+    if (view && has_time && (!self->view || view->version != self->view->version)) {
         self->view = check_view (sim, self, view);
         s_distribute (self, self->view);
         router_learn (self, self->view);
@@ -300,7 +298,7 @@ s_start_beacon (process_t *self, bool first, const cluster_vote_t *vote, const u
     }
     cluster_config_t config = {
         .self = self->self,
-        .level = plan_level (plan, self->index),
+        .level = self->level,
         .partitions = plan->partitions,
         .copies = (uint8_t) plan->copies,
         .voters_max = (uint8_t) plan->voters_max,
@@ -374,6 +372,7 @@ process_start (sim_t *sim, uint32_t slot)
         self->id = before->id;
     const uint64_t *sound_to = NULL;
     const cluster_vote_t *vote = s_use_disk (self, &sound_to);
+    self->level = upgrade_choose_level (self, before);
     self->alive = true;
     self->started = sim->now;
     self->rate = sim->plan.on_time ? 1

@@ -258,7 +258,7 @@ s_connect (redis_client_t *self)
     process_t *process = process_at (sim, chance_below (&sim->chance.redis, sim->plan.slots));
     if (!process || !process_is_up (process) || !process->view || !process->actors_count)
         return false;
-    if (process->view->level < VIEW_LEVEL || s_is_left_alone (sim, process))
+    if (s_is_left_alone (sim, process))
         return false;
     self->connection = ++self->side->connections;
     gateways_connect (process, &self->socket);

@@ -13,7 +13,7 @@
 typedef struct {
     const char *name; // A rule's name if the scenario fails without that rule; NULL ends a list
     void (*run) (sim_t *sim);
-    uint8_t copies, level; // Level 0 is the newest
+    uint8_t copies;
 } rollback_scenario_t;
 
 extern const rollback_scenario_t jump_scenarios[];

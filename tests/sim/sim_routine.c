@@ -90,7 +90,7 @@ s_find_old_process (sim_t *sim)
 {
     for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++) {
         process_t *process = process_at (sim, slot);
-        if (process && plan_level (&sim->plan, process->index) < VIEW_LEVEL)
+        if (process && process->level < VIEW_LEVEL)
             return process;
     }
     return NULL;
@@ -234,24 +234,11 @@ operator_configure (process_t *process)
         (void) cluster_set_settings (process->cluster, MAP_POLICY_LRU, bytes_of (NULL, 0));
 }
 
-//  Just after an upgrade, a member that lacks the newest view still rejects the new features.
-static bool
-s_all_have_level (sim_t *sim, unsigned level)
-{
-    for (uint32_t slot = 0; slot < sim->plan.slots_max; slot++) {
-        const process_t *process = process_at (sim, slot);
-        if (process && process->view && process->view->level < level)
-            return false;
-    }
-    return check_newest (sim)->level >= level;
-}
-
 //  With a memory limit, the new policy would evict the keys of the other workloads.
 static bool
 s_may_reload (sim_t *sim)
 {
-    return !s_state.has_reloaded && !sim->plan.memory_limit && !sim->plan.full
-           && s_all_have_level (sim, FEATURE_CLUSTER_SETTINGS);
+    return !s_state.has_reloaded && !sim->plan.memory_limit && !sim->plan.full;
 }
 
 static void
@@ -316,16 +303,14 @@ const procedure_t procedure_reload = { "turn on eviction", s_may_reload,
 
 #define S_FLUSHED "scratch"
 #define S_PROTECTED "orders"
-#define S_PROTECTION_LEVEL 5 // As in map_setting.def
 
 //  The other schedules may lose, repeat or reject a write for reasons that have nothing to do with the flush.
 static bool
 s_may_flush (sim_t *sim)
 {
     const plan_t *plan = &sim->plan;
-    return !s_state.has_flushed && s_all_have_level (sim, S_PROTECTION_LEVEL) && !plan->later
-           && !plan->reckless && !plan->rollbacks && !plan->memory_limit && !plan->full && !plan->allocations
-           && !plan->backup && !plan->sessions_short;
+    return !s_state.has_flushed && !plan->later && !plan->reckless && !plan->rollbacks && !plan->memory_limit
+           && !plan->full && !plan->allocations && !plan->backup && !plan->sessions_short;
 }
 
 static bool
@@ -410,8 +395,7 @@ const procedure_t procedure_flush = { "flush a map", s_may_flush,
 static bool
 s_may_restore (sim_t *sim)
 {
-    return !s_state.has_restored && !sim->plan.backup && !sim->plan.ap
-           && s_all_have_level (sim, FEATURE_RESTORE);
+    return !s_state.has_restored && !sim->plan.backup && !sim->plan.ap;
 }
 
 //  A cluster with a protected map must refuse. Any other keeps its clients out while the tool finds that it

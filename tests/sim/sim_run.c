@@ -22,6 +22,7 @@
 #include "sim_limits.h"
 #include "sim_settings.h"
 #include "sim_subscribers.h"
+#include "sim_upgrade.h"
 
 #define S_PATIENCE (60 * SIM_SECOND) // After the faults, until everything must be well
 #define S_BACKUP_AGE 3600000         // Milliseconds between the foundings of the two clusters
@@ -155,7 +156,7 @@ s_is_settled (sim_t *sim, char *why, size_t size)
            && subscribers_side_settled (sim, why, size) && watch_side_settled (sim, why, size)
            && follow_side_settled (sim, why, size) && collection_side_settled (sim, why, size)
            && kept_side_settled (sim, why, size) && owned_side_settled (sim, why, size)
-           && backup_side_settled (sim, why, size);
+           && backup_side_settled (sim, why, size) && upgrade_settled (sim, why, size);
 }
 
 //  From time to time: has this phase come to its end?
@@ -253,6 +254,7 @@ s_set_up (sim_t *sim)
         snprintf (sim->keys[key], sizeof sim->keys[key], "key%" PRIu32, key);
         sim->recent[key] = LINEAR_ABSENT;
     }
+    upgrade_start (sim);
     for (uint32_t slot = 0; slot < sim->plan.slots; slot++)
         process_start (sim, slot);
     bool restores = sim->backup != NULL; // Then clients and lockers begin when that is done
@@ -340,8 +342,8 @@ s_trace_plan (const sim_t *sim)
     const plan_t *plan = &sim->plan;
     buf_t names = BUF_INIT;
     ingredients_print (plan->ingredients, " ", &names);
-    sim_say (sim, "%u machines, %u copies, %u partitions, level %u, late syncs %" PRIx64 ":%.*s", plan->slots,
-             plan->copies, plan->partitions, plan->level, plan->later, (int) names.size,
+    sim_say (sim, "%u machines, %u copies, %u partitions, late syncs %" PRIx64 ":%.*s", plan->slots,
+             plan->copies, plan->partitions, plan->later, (int) names.size,
              names.size ? (const char *) names.data : "");
     buf_clear (&names);
 }
@@ -404,7 +406,7 @@ sim_run (uint64_t seed, const recipe_t *recipe, unsigned trace, totals_t *totals
     verdict_t verdict = s_live (seed, with, recipe->copies, trace, totals, why, &backup);
     //  The cluster that restores the backup has another shape and other faults.
     with &= WITH (backup) | WITH (disks) | WITH (mishaps) | WITH (locks) | WITH (ap) | WITH (followers)
-            | WITH (collections) | WITH (checks) | WITH (operator);
+            | WITH (collections) | WITH (checks) | WITH (operator) | WITH (levels);
     if (backup && verdict == VERDICT_RIGHT)
         verdict = s_live (~seed, with, recipe->copies, trace, totals, why, &backup);
     backup_side_destroy (&backup);

@@ -268,7 +268,7 @@ typedef void (s_scenario_fn) (sim_t *sim, char *why, size_t size);
 static const struct {
     const char *rule;
     s_scenario_fn *run;
-    bool disks; // Such members also have the newest format level
+    bool disks;
 } s_scenarios[] = { { "single_vote", s_single_vote, false },
                     { "range_replaced", s_head_start, false },
                     { "range_logged", s_head_start, false },

@@ -177,7 +177,7 @@ s_failed_member_has_jumped_elsewhere (sim_t *sim)
     s_return_after_failure (sim, false);
 }
 
-//  A checkpoint from below format level 6 does not record where the log has jumped to.
+//  An old checkpoint may not record where the log has jumped to.
 static void
 s_failed_member_has_forgotten_its_jump (sim_t *sim)
 {
@@ -408,24 +408,22 @@ s_interrupt_jumps (sim_t *sim)
 }
 
 const rollback_scenario_t jump_scenarios[] = {
-    { "compare_contents", s_two_histories, 2, FEATURE_HISTORY_CHECK },
-    { "jump_foreign", s_two_histories, 2, 0 },
-    { "abandoned_log", s_abandoned_log_wins, 2, 0 },
-    { "abandoned_view_wins", s_abandoned_view_wins, 2, 0 },
-    { "late_disk_has_jumped", s_late_disk_has_jumped, 2, 0 },
-    { "jump_skipped", s_late_disk_has_not_jumped, 2, 0 },
-    { "jump_previous", s_late_disk_has_missed_jumps, 2, 0 },
-    { "jump_merged", s_late_disk_has_missed_too_many_jumps, 2, 0 },
-    { "jump_elsewhere", s_failed_member_has_jumped_elsewhere, 2, 0 },
-    { "contents_ahead", s_failed_member_has_forgotten_its_jump, 2, 0 },
-    { "both_runs_fork", s_both_runs_fork, 2, 0 },
-    { "jump_tail", s_late_disk_has_only_a_tail, 2, 0 },
-    { "jumps_move", s_late_disk_meets_rebuilt_replica, 2, 0 },
-    { "jump_together", s_restore_repeatedly, 2, 0 },
-    { "jump_sealed", s_restore_repeatedly, 3, 0 },
-    { "jump_random", s_restore_repeatedly, 1, 0 },
-    { "lone_jump_at_level_5", s_restore_repeatedly, 1, FEATURE_HISTORY_CHECK },
-    { "interrupted_jumps", s_interrupt_jumps, 2, 0 },
-    { "interrupted_jumps_of_three", s_interrupt_jumps, 3, 0 },
+    { "jump_foreign", s_two_histories, 2 },
+    { "abandoned_log", s_abandoned_log_wins, 2 },
+    { "abandoned_view_wins", s_abandoned_view_wins, 2 },
+    { "late_disk_has_jumped", s_late_disk_has_jumped, 2 },
+    { "jump_skipped", s_late_disk_has_not_jumped, 2 },
+    { "jump_previous", s_late_disk_has_missed_jumps, 2 },
+    { "jump_merged", s_late_disk_has_missed_too_many_jumps, 2 },
+    { "jump_elsewhere", s_failed_member_has_jumped_elsewhere, 2 },
+    { "contents_ahead", s_failed_member_has_forgotten_its_jump, 2 },
+    { "both_runs_fork", s_both_runs_fork, 2 },
+    { "jump_tail", s_late_disk_has_only_a_tail, 2 },
+    { "jumps_move", s_late_disk_meets_rebuilt_replica, 2 },
+    { "jump_together", s_restore_repeatedly, 2 },
+    { "jump_sealed", s_restore_repeatedly, 3 },
+    { "jump_random", s_restore_repeatedly, 1 },
+    { "interrupted_jumps", s_interrupt_jumps, 2 },
+    { "interrupted_jumps_of_three", s_interrupt_jumps, 3 },
     { .name = NULL },
 };

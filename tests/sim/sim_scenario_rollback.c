@@ -65,6 +65,8 @@ s_continue_without (sim_t *sim, bool primary)
     step_put (sim, "c", 1000);
     step_stop_all (sim); // The fork must outlast another restart
     step_start_all_but (sim, absent);
+    if (!check_newest (sim)->parts[step_partition (sim)].forks[0].epoch)
+        sim_fail (sim, "no fork was recorded");
     step_expect (sim, 'c', true);
 }
 
@@ -243,8 +245,11 @@ s_two_forks (sim_t *sim)
         step_run_for (sim, 1);
     step_stop_all (sim);
     step_start_all_but (sim, absent);
-    if (check_newest (sim)->parts[step_partition (sim)].forks[0].epoch == first)
+    const part_fork_t *forks = check_newest (sim)->parts[step_partition (sim)].forks;
+    if (forks[0].epoch == first)
         sim_fail (sim, "no second fork was recorded");
+    else if (!forks[1].epoch)
+        sim_fail (sim, "the second fork has replaced the first");
     step_expect (sim, 'd', true);
 }
 
@@ -489,35 +494,32 @@ s_links_fail_before_start (sim_t *sim)
 }
 
 static const rollback_scenario_t s_scenarios[] = {
-    { "compare_length", s_longest_log, 2, 0 },
-    { "compare_tenure", s_longer_stale_log, 2, 0 },
-    { "compare_tail", s_equally_long_stale_log, 2, 0 },
-    { "fork_recorded", s_absent_backup, 2, FEATURE_HISTORY_CHECK },
-    { "absent_backup", s_absent_backup, 2, 0 },
-    { "former_asked", s_former_replica_has_more, 2, 0 },
-    { "former_ahead", s_former_replica_has_less, 2, 0 },
-    { "former_awaited", s_former_replica_starts_late, 2, 0 },
-    { "absent_primary", s_absent_primary, 2, 0 },
-    { "staggered_snapshots", s_staggered_snapshots, 2, 0 },
-    { "abandoned_view", s_rolled_back_quorum, 2, 0 },
-    { "former_tail", s_former_replica_has_a_tail, 2, 0 },
-    { "fork_evidence", s_view_proves_the_loss, 2, 0 },
-    { "repeated_start", s_repeated_start_proves_the_loss, 2, 0 },
-    { "fork_tail", s_nothing_proves_the_loss, 2, 0 },
-    { "superseded_tail", s_superseded_tail, 2, 0 },
-    { "fork_history", s_two_forks, 2, FEATURE_HISTORY_CHECK },
-    { "two_forks", s_two_forks, 2, 0 },
-    { "load_awaited", s_intact_member_loads_slowly, 2, 0 },
-    { "start_awaited", s_intact_member_starts_slowly, 2, 0 },
-    { "quarantined_load", s_quarantined_after_loading, 2, 0 },
-    { "endless_load", s_load_never_ends, 2, 0 },
-    { "aborted_load", s_member_dies_while_loading, 2, 0 },
-    { "single_load", s_only_the_primary_restarts, 2, 0 },
-    { "restart_awaited", s_intact_member_boots_late, 2, 0 },
-    { "late_member_at_level_5", s_intact_member_boots_late, 2, FEATURE_HISTORY_CHECK },
-    { "dead_member", s_wait_for_dead_member_ends, 2, 0 },
-    { "partial_restart", s_partial_restart_does_not_wait, 2, 0 },
-    { "links_since_start", s_links_fail_before_start, 2, 0 },
+    { "compare_length", s_longest_log, 2 },
+    { "compare_tenure", s_longer_stale_log, 2 },
+    { "compare_tail", s_equally_long_stale_log, 2 },
+    { "fork_recorded", s_absent_backup, 2 },
+    { "former_asked", s_former_replica_has_more, 2 },
+    { "former_ahead", s_former_replica_has_less, 2 },
+    { "former_awaited", s_former_replica_starts_late, 2 },
+    { "absent_primary", s_absent_primary, 2 },
+    { "staggered_snapshots", s_staggered_snapshots, 2 },
+    { "abandoned_view", s_rolled_back_quorum, 2 },
+    { "former_tail", s_former_replica_has_a_tail, 2 },
+    { "fork_evidence", s_view_proves_the_loss, 2 },
+    { "repeated_start", s_repeated_start_proves_the_loss, 2 },
+    { "fork_tail", s_nothing_proves_the_loss, 2 },
+    { "superseded_tail", s_superseded_tail, 2 },
+    { "fork_history", s_two_forks, 2 },
+    { "load_awaited", s_intact_member_loads_slowly, 2 },
+    { "start_awaited", s_intact_member_starts_slowly, 2 },
+    { "quarantined_load", s_quarantined_after_loading, 2 },
+    { "endless_load", s_load_never_ends, 2 },
+    { "aborted_load", s_member_dies_while_loading, 2 },
+    { "single_load", s_only_the_primary_restarts, 2 },
+    { "restart_awaited", s_intact_member_boots_late, 2 },
+    { "dead_member", s_wait_for_dead_member_ends, 2 },
+    { "partial_restart", s_partial_restart_does_not_wait, 2 },
+    { "links_since_start", s_links_fail_before_start, 2 },
 };
 #define S_SEEDS 8
 #define S_SCENARIOS (sizeof s_scenarios / sizeof s_scenarios[0])
@@ -538,7 +540,6 @@ s_run (const rollback_scenario_t *scenario, uint64_t seed, char *why, size_t siz
     sim.plan.disks = sim.plan.rollbacks = true;
     sim.plan.return_wait = 60000;
     sim.plan.copies = scenario->copies;
-    sim.plan.level = scenario->level;
     quiet_start (&sim);
     if (quiet_settle (&sim, why, size)) {
         step_put (&sim, "a", 2000);

@@ -213,8 +213,7 @@ s_connect (redis_peer_t *self)
 {
     sim_t *sim = self->sim;
     process_t *process = process_at (sim, chance_below (&sim->chance.subscribers, sim->plan.slots_max));
-    if (!process || !process_is_up (process) || !process->view || process->view->level < VIEW_LEVEL
-        || !process->actors_count)
+    if (!process || !process_is_up (process) || !process->view || !process->actors_count)
         return false;
     self->connection = ++sim->subscribers->connections;
     gateways_connect (process, &self->socket);

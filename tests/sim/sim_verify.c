@@ -211,7 +211,7 @@ s_run (const s_scenario_t *scenario, bool disks, char *why, size_t size)
     quiet_plan (&s_sim, 3);
     s_sim.plan.copies = scenario->copies;
     s_sim.plan.disks = disks;
-    s_sim.plan.partial = true; // This selects the newest format level
+    s_sim.plan.partial = true; // Members wait as long for each other as in a real cluster
     s_sim.plan.return_wait = disks ? 60000 : 0;
     quiet_start (&s_sim);
     if (quiet_settle (&s_sim, why, size)) {

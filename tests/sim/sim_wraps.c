@@ -64,7 +64,7 @@ wraps_note_lone_jump (const actor_t *actor, uint32_t partition)
     const numbering_t *numbering = &actor->storage->cluster.view->numbering;
     uint64_t epoch = numbering_epoch_of (numbering, to);
     uint64_t beyond = to - log_jump_target (actor->storage, part, epoch);
-    //  Before the upgrade that narrowed the ranges, the same random number led further into a wide one.
+    //  Positions from before a restore count as wide ranges, into which the same random number leads further.
     if (epoch < numbering->epoch ? beyond % (UINT64_C (1) << numbering->bits >> 3) == 0 : beyond == 0)
         wraps_note_jump (actor->process->sim, partition, &(part_jump_t) { .to = to });
 }
@@ -76,7 +76,7 @@ wraps_base_of (const sim_t *sim, uint32_t partition, uint64_t position)
     if (jump)
         return jump->to;
     const numbering_t *numbering = &check_newest (sim)->numbering;
-    uint64_t size = UINT64_C (1) << (numbering->epoch ? numbering->bits : NUMBERING_WIDE_BITS);
+    uint64_t size = UINT64_C (1) << numbering->bits;
     uint64_t first = position >= numbering->start ? numbering->start : 0;
     uint64_t base = sim->check.base[partition], start = position - (position - first) % size;
     bool has_counted_on = start >= base && start < base + sim->check.last[partition] + size / 4;
