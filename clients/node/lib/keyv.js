@@ -6,10 +6,15 @@ const { EventEmitter } = require('./builtins.js').events;
 const { Grid } = require('./grid.js');
 
 const CLEAR_BATCH = 1000;
-const BARE = '\x1f'; // Follows the namespace in a key that Keyv gave without it
+const MARK = ':\x1f'; // Ends the namespace in a stored name, unless the key is stored unchanged
 
-//  Keys of a namespace begin with its name and a colon
+//  Every name in a namespace begins with that namespace and a colon.
 const pattern = (namespace) => (namespace ? `${namespace.replace(/[\\*?[\]]/g, '\\$&')}:*` : undefined);
+
+function prefixOf(namespace) {
+  if (namespace?.includes(MARK)) throw new TypeError('a namespace must not contain a colon followed by U+001F');
+  return (namespace ?? '') + MARK;
+}
 
 class KeyvZgrid extends EventEmitter {
   #isKeyv6 = false;
@@ -32,19 +37,30 @@ class KeyvZgrid extends EventEmitter {
     return undefined;
   }
 
-  //  With useKeyPrefix: false, and always from version 6 on, Keyv leaves it to the store to keep namespaces apart.
-  nameOf(key) {
-    return !this.namespace || key.startsWith(`${this.namespace}:`) ? key : `${this.namespace}:${BARE}${key}`;
+  //  Whether a key is stored unchanged, which is safe only if no other namespace can produce the same name. Keyv 6 never adds
+  //  the namespace to a key, and Keyv 5 usually does, so that it ends at the first colon.
+  #isUnchanged(key, namespace) {
+    if (key.includes(MARK)) return false;
+    if (!namespace) return this.#isKeyv6 || !key.includes(':');
+    return !this.#isKeyv6 && !namespace.includes(':') && key.startsWith(`${namespace}:`);
   }
 
-  //  Release 0.2 stored such keys without their namespace, so those entries are still read, and removed by writes.
-  //  With Keyv 6 they would belong to another cache, because its default is to have no namespace.
-  #hasOldName(key) {
-    return !this.#isKeyv6 && this.nameOf(key) !== key;
+  #nameOf(key) {
+    return this.#isUnchanged(key, this.namespace) ? key : prefixOf(this.namespace) + key;
+  }
+
+  //  Yields the name, key and value of each entry of a namespace. The pattern alone also matches those of others.
+  async* #scan(namespace, values) {
+    const prefix = prefixOf(namespace);
+    for await (const [name, value] of this.map.scan({ match: pattern(namespace), values })) {
+      const text = name.toString();
+      if (text.startsWith(prefix)) yield { name, key: text.slice(prefix.length), value };
+      else if (this.#isUnchanged(text, namespace)) yield { name, key: text, value };
+    }
   }
 
   async get(key) {
-    return await this.map.get(this.nameOf(key)) ?? (this.#hasOldName(key) ? this.map.get(key) : undefined);
+    return this.map.get(this.#nameOf(key));
   }
 
   getMany(keys) {
@@ -53,8 +69,7 @@ class KeyvZgrid extends EventEmitter {
 
   //  ttl: milliseconds; without it, and with 0, the entry stays
   async set(key, value, ttl) {
-    await this.map.set(this.nameOf(key), value, ttl ? { ttl: Math.max(ttl, 1) / 1000 } : undefined);
-    if (this.#hasOldName(key)) await this.map.delete(key);
+    await this.map.set(this.#nameOf(key), value, ttl ? { ttl: Math.max(ttl, 1) / 1000 } : undefined);
     return true;
   }
 
@@ -63,43 +78,32 @@ class KeyvZgrid extends EventEmitter {
   }
 
   async has(key) {
-    return await this.map.has(this.nameOf(key)) || (this.#hasOldName(key) && this.map.has(key));
+    return this.map.has(this.#nameOf(key));
   }
 
   hasMany(keys) {
     return Promise.all(keys.map((key) => this.has(key)));
   }
 
-  delete(key) {
-    return this.#deleteAny([key]);
+  async delete(key) {
+    return this.map.delete(this.#nameOf(key));
   }
 
   //  Keyv 6 expects a result for each key, and earlier versions expect true if there was one of them.
   async deleteMany(keys) {
-    return this.#isKeyv6 ? Promise.all(keys.map((key) => this.delete(key))) : this.#deleteAny(keys);
+    if (this.#isKeyv6) return Promise.all(keys.map((key) => this.delete(key)));
+    return await this.map.deleteMany(keys.map((key) => this.#nameOf(key))) > 0;
   }
 
-  async #deleteAny(keys) {
-    const names = keys.flatMap((key) => (this.#hasOldName(key) ? [this.nameOf(key), key] : [this.nameOf(key)]));
-    return await this.map.deleteMany(names) > 0;
-  }
-
-  //  Of this namespace; without one the whole map
   async clear() {
-    if (!this.namespace) {
-      await this.map.clear();
-      return;
-    }
-    const keys = [];
-    for await (const [key] of this.map.scan({ match: pattern(this.namespace), values: false }))
-      if (keys.push(key) === CLEAR_BATCH) await this.map.deleteMany(keys.splice(0));
-    await this.map.deleteMany(keys);
+    const names = [];
+    for await (const { name } of this.#scan(this.namespace, false))
+      if (names.push(name) === CLEAR_BATCH) await this.map.deleteMany(names.splice(0));
+    await this.map.deleteMany(names);
   }
 
-  async* iterator(namespace) {
-    const bare = `${namespace}:${BARE}`;
-    for await (const [key, value] of this.map.scan({ match: pattern(namespace) }))
-      yield [typeof key === 'string' && key.startsWith(bare) ? key.slice(bare.length) : key, value];
+  async* iterator(namespace = this.namespace) {
+    for await (const { key, value } of this.#scan(namespace, true)) yield [key, value];
   }
 
   //  A Grid that it was given stays open

@@ -33,31 +33,69 @@ for (const [version, Keyv] of [[5, Keyv5], [6, Keyv6]]) {
   };
   for (const name of ['keyvApiTests', 'keyvValueTests', 'keyvNamespaceTest', 'keyvIteratorTests'])
     describe(`${name} with Keyv ${version}`, () => suites[name](test, Keyv, () => new KeyvZgrid(grid)));
-  it(`keeps namespaces apart when Keyv ${version} does not prefix the keys`, () => checkBareKeys(Keyv, `bare ${version}`));
 }
 
-async function checkBareKeys(Keyv, map) {
-  const [one, other] = ['one', 'other'].map((namespace) => (
-    new Keyv({ store: new KeyvZgrid(grid, { map }), namespace, useKeyPrefix: false })));
-  assert.deepEqual(await one.setMany([{ key: 'a:b', value: null }]), [true]);
-  await other.set('a:b', 2);
-  const found = [];
-  for await (const entry of one.iterator()) found.push(entry);
-  assert.deepEqual(found, [['a:b', null]]);
-  await one.clear();
-  assert.deepEqual([await one.has('a:b'), await other.get('a:b')], [false, 2]);
-  if (Keyv !== Keyv5) return;
-  await grid.map(map, { codec: 'text' }).set('from 0.2', '{"value":3}');
-  assert.deepEqual([await one.get('from 0.2'), await one.delete('from 0.2'), await one.has('from 0.2')], [3, true, false]);
+//  Each key looks like a stored name of one of the namespaces.
+const NAMESPACES = [undefined, 'a', 'ab', 'a:', 'a:b', 'a*', 'b'];
+const KEYS = ['k', 'b:k', ':k', '\x1fk', 'a:k', 'a:b:k', 'a:\x1fk', 'a:b:\x1fk', ':\x1fk', 'b:\x1fk'];
+
+async function valuesOf(cache) {
+  return (await Array.fromAsync(cache.iterator(), ([, value]) => value)).sort();
 }
 
-it('leaves a cache without a namespace alone with Keyv 6', async () => {
-  const [plain, named] = [undefined, 'named'].map((namespace) => (
-    new Keyv6({ store: new KeyvZgrid(grid, { map: 'shared' }), namespace })));
-  await plain.set('key', 1);
-  assert.deepEqual([await named.get('key'), await named.has('key')], [undefined, false]);
-  await named.set('key', 2);
-  assert.deepEqual(await named.deleteMany(['key', 'missing']), [true, false]);
-  assert.equal(await plain.get('key'), 1);
+async function checkNamespaces(Keyv, options, map) {
+  const caches = NAMESPACES.map((namespace) => new Keyv({ store: new KeyvZgrid(grid, { map }), namespace, ...options }));
+  for (const [at, cache] of caches.entries()) {
+    //  Keyv 5 itself treats "a:k" and "k" as one key of the namespace "a".
+    const keys = KEYS.filter((key) => !options.useKeyPrefix || !key.startsWith(`${NAMESPACES[at]}:`));
+    const values = keys.map((key) => `${at} ${key}`);
+    const others = caches.filter((other) => other !== cache);
+    const before = await Promise.all(others.map(valuesOf));
+    const fill = () => Promise.all(keys.map((key, index) => cache.set(key, values[index])));
+    for (const empty of [() => cache.clear(), () => cache.deleteMany(keys), () => Promise.all(keys.map((key) => cache.delete(key)))]) {
+      await fill();
+      await empty();
+      assert.deepEqual(await valuesOf(cache), []);
+      assert.deepEqual(await cache.getMany(keys), keys.map(() => undefined));
+      assert.deepEqual(await cache.hasMany(keys), keys.map(() => false));
+    }
+    await fill();
+    assert.deepEqual(await cache.getMany(keys), values);
+    assert.deepEqual(await valuesOf(cache), values.toSorted());
+    assert.deepEqual(await Promise.all(others.map(valuesOf)), before, `the namespace ${NAMESPACES[at]} has changed another`);
+  }
+  for (const cache of caches) {
+    const before = await Promise.all(caches.map(valuesOf));
+    await cache.clear();
+    assert.deepEqual(await Promise.all(caches.map(valuesOf)), before.with(caches.indexOf(cache), []));
+    for (const key of KEYS) assert.deepEqual([await cache.get(key), await cache.has(key), await cache.delete(key)], [undefined, false, false]);
+  }
+}
+
+for (const [name, Keyv, options] of [['Keyv 5', Keyv5, { useKeyPrefix: true }],
+  ['Keyv 5 and no key prefix', Keyv5, { useKeyPrefix: false }], ['Keyv 6', Keyv6, {}]])
+  it(`keeps namespaces apart with ${name}`, () => checkNamespaces(Keyv, options, name));
+
+it('keeps the names under which entries are stored', async () => {
+  for (const [Keyv, options, name] of [[Keyv5, {}, 'keyv:user:1'], [Keyv5, { namespace: 'n' }, 'n:user:1'],
+    [Keyv5, { namespace: 'n', useKeyPrefix: false }, 'n:\x1fuser:1'], [Keyv6, {}, 'user:1'],
+    [Keyv6, { namespace: 'n' }, 'n:\x1fuser:1'], [Keyv6, { namespace: 'n:m' }, 'n:m:\x1fuser:1']]) {
+    const store = new KeyvZgrid(grid, { map: 'names' });
+    const cache = new Keyv({ store, ...options });
+    await store.map.set(name, '{"value":3}');
+    assert.deepEqual([await cache.get('user:1'), await Array.fromAsync(cache.iterator())], [3, [['user:1', 3]]]);
+    await cache.clear();
+    assert.equal(await store.map.size(), 0);
+  }
+});
+
+it('reports each deleted key to Keyv 6', async () => {
+  const cache = new Keyv6({ store: new KeyvZgrid(grid, { map: 'deleted' }), namespace: 'named' });
+  await cache.setMany([{ key: 'key', value: null }]);
+  assert.deepEqual(await cache.deleteMany(['key', 'missing']), [true, false]);
+});
+
+it('rejects a namespace that could be confused with another', async () => {
+  await assert.rejects(Object.assign(new KeyvZgrid(grid), { namespace: 'a:\x1fb' }).get('k'), TypeError);
 });
 after(() => grid.close());
