@@ -101,8 +101,6 @@ def repository(folder, env, language):
 
 def python(folder, env):
     """A source distribution, and a wheel of it; and from git."""
-    if sys.version_info < (3, 15):
-        return "Python 3.15 or later is not installed"
     if not os.path.isdir(WHEELS):
         return "clients/packages.sh has not fetched setuptools and msgpack"
     pip = [sys.executable, "-m", "pip", "--disable-pip-version-check", "--no-cache-dir"]

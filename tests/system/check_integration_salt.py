@@ -46,7 +46,7 @@ class Salt(contextlib.ExitStack):
         (self.directory / name).write_text(json.dumps({**common, **settings}))
 
     def _command(self, program: str, *words: str) -> list[Any]:
-        return [sys.executable, self.site.packages / "bin" / program, "--config-dir", self.directory, *words]
+        return [sys.executable, self.site.packages / "env" / "bin" / program, "--config-dir", self.directory, *words]
 
     def start(self, program: str) -> None:
         with open(os.path.join(self.site.folder, program + ".log"), "w", encoding="utf-8") as log:

@@ -4,6 +4,7 @@ SPDX-License-Identifier: MPL-2.0
 """
 import os
 import pathlib
+import platform
 import shutil
 import subprocess
 import sys
@@ -23,7 +24,7 @@ class IntegrationSite(SecuredSite):
     def __init__(self, system: str) -> None:
         super().__init__(profile="lan")
         self.packages = PACKAGES / system
-        self.python_path = [self.path("site-packages"), str(self.packages)]
+        self.python_path = [self.path("site-packages")]
         self.environment = dict(os.environ, PYTHONPATH=":".join(self.python_path), HOME=self.path("home"),
                                 XDG_CACHE_HOME=self.path("cache"))
 
@@ -45,14 +46,16 @@ class IntegrationSite(SecuredSite):
 
 
 def run(system: str, scenario: Callable[[IntegrationSite], str]) -> None:
-    """Runs a scenario in a network namespace, so that other projects' code can reach nothing but the test's processes."""
-    if sys.version_info < (3, 15):
-        print("Python 3.15 or later is not installed")
-        sys.exit(77)
+    """Runs a scenario on the system's own Python. It runs in a network namespace, so that other projects' code can reach nothing
+    but the test's processes."""
     if not (PACKAGES / f"{system}.installed").exists() or not WHEELS.exists():
-        print(f"{system} is missing; run `./runtests applications`")
+        print(f"{system} is missing; run `./runtests applications`, which needs micromamba to install its version of Python")
         sys.exit(77)
+    python = PACKAGES / system / "env" / "bin" / "python3"
+    if not python.samefile(sys.executable):
+        os.execv(python, [python, "-B", *sys.argv])
     net.enter()
+    print(f"{system} runs on Python {platform.python_version()}", flush=True)
     if os.environ.get("CUTS") != "namespaces":
         print("this test needs network namespaces")
         sys.exit(77)
