@@ -5,7 +5,7 @@ CLIENT_TESTS = tests/system/check_client_python.py tests/system/check_client_nod
     tests/system/check_client_installed.py tests/system/check_client_readmes.py \
     tests/system/check_client_features.py tests/system/check_client_sources.sh tests/system/check_client_outage.py \
     tests/system/check_native_waits.py tests/system/check_exactly_once.py tests/system/check_client_close.py
-CLIENT_TESTS += tests/system/check_client_service.py tests/system/check_client_service_all.py
+CLIENT_TESTS += tests/system/check_client_service.py tests/system/check_client_service_all.py tests/system/check_client_too_old.py
 CLIENT_TESTS += tests/system/check_hot_transactions.py tests/system/check_client_tables.py
 CLIENT_TESTS += tests/system/check_client_c_cases.py tests/system/check_client_registry.py
 CLIENT_TESTS += tests/system/check_client_cut_off.py tests/system/check_client_background.py tests/system/check_c_background.py
@@ -41,7 +41,7 @@ NODE_CLIENT = README.md eslint.config.js index.cjs index.d.cts index.d.ts index.
     test/types.ts lib/calls.js lib/elections.js lib/loading.js lib/locks.js lib/renewal.js lib/timing.js \
     lib/transactions.js lib/watch.js test/bank.js test/features.js lib/queues.js test/worker.js lib/sessions.js test/closer.js \
     lib/parking.js \
-    lib/collections.js lib/options.js lib/ordering.js lib/runs.js test/ordering.js test/lifecycle.js test/old-server.js test/quiet-watch.js \
+    lib/collections.js lib/options.js lib/ordering.js lib/runs.js test/ordering.js test/lifecycle.js test/quiet-watch.js \
     lib/attempt.js lib/claims.js lib/commits.js lib/fence.js lib/fenced.js lib/identity.js lib/jobs.js lib/leases.js \
     lib/probe.js lib/reads.js lib/request.js lib/transaction-collections.js test/harness.js test/identity.js test/jobs.js \
     test/service.js test/transactions.js lib/batches.js lib/losers.js \
@@ -52,7 +52,7 @@ EXTRA_DIST += $(NODE_CLIENT:%=clients/node/%)
 JAVA_CLIENT = AsyncMap Call Callbacks Change Claim ClusterName Codec CommitBatch Losers ConnectOptions Connection \
     ConnectionState ElectionOptions Feed Fence Grid GridCollection GridHash GridList GridLock GridMap GridQueue \
     GridSet GridSortedSet Holdings Job JobLease Json KeyOrder Leader LeaderObserver LeaderRecord Leadership \
-    Link Load Loader Machine Message Near Operations Pack Pem PollingIterator Publishers QueueStats ReadTurn Release \
+    Link Load Loader Machine Message Near Operations Pack Pem PollingIterator Publishers QueueStats ReadTurn \
     Parking Renewal Request Resolver Runs Safety Scan Scored Sealed Search Session Settings Sockets StateFeed Status Step \
     Subscriber Subscription Take Transaction TransactionCollection TransactionHash TransactionList TransactionMap \
     TransactionOptions TransactionQueue TransactionSet TransactionSortedSet Url Versioned Views Watch WatchBuilder \
@@ -74,7 +74,7 @@ GO_CLIENT = README.md bank_test.go cases_test.go codec.go commit.go contracts_te
     watch.go wire.go worker_test.go \
     collection.go collection_test.go hash.go jobs_test.go list.go loader_test.go order.go parking.go set.go shutdown.go \
     order_test.go shutdown_test.go sorted_set.go watch_test.go quiet_watch_test.go sessions.go closer_test.go \
-    cluster.go cluster_test.go compatibility.go fence.go claim.go tx_map.go tx_access.go tx_collection.go \
+    cluster.go cluster_test.go fence.go claim.go tx_map.go tx_access.go tx_collection.go \
     tx_hash.go tx_list.go tx_set.go tx_sorted_set.go job.go job_renewal.go service_test.go transaction_test.go \
     job_renewal_test.go frozen_linux_test.go health.go keep.go keeper.go keep_test.go table.go follower.go \
     table_test.go registrant_test.go background.go background_test.go channel.go kept_value.go local_codec.go own.go \

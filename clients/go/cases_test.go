@@ -528,17 +528,6 @@ func TestRefusedLoginIsNotRecognizedByText(t *testing.T) {
 	want(t, message, m.search.cause(), nil)
 }
 
-func TestOlderRefusals(t *testing.T) {
-	for text, reason := range map[string]olderRefusal{
-		"KEEP cannot use the option nx":                             noKeepNXIn06,
-		"the required option delay is not supported by this server": noDelayIn03,
-		"the value is missing":                                      otherRefusal,
-	} {
-		want(t, reason, olderRefusalOf(&Error{Status: StatusMalformed, Key: "option nx", Detail: text}), nil)
-		want(t, otherRefusal, olderRefusalOf(&Error{Status: StatusDenied, Detail: text}), nil)
-	}
-}
-
 // Each scenario also runs with a clock and request IDs that start just below 2^31 and 2^32.
 func TestScenarios(t *testing.T) {
 	for _, start := range []int64{0, 1<<31 - 7, 1<<32 - 7} {
@@ -568,7 +557,7 @@ func playScenarios(t *testing.T, start int64) {
 
 // Whatever a server answers, the state machine goes on.
 func FuzzAnswers(f *testing.F) {
-	hello := map[string]any{"cluster": "c", "epoch": 1, "era": 1, "session": []byte("s"), "window": []any{8, 999},
+	hello := map[string]any{"cluster": "c", "level": levelMin, "epoch": 1, "era": 1, "session": []byte("s"), "window": []any{8, 999},
 		"batch": 9, "frame": 9999}
 	routes := map[string]any{"epoch": 1, "partitions": 1, "endpoints": []any{"tcp://b:1"}, "owners": []byte{0, 0}}
 	for _, record := range [][]any{{2, 0, nil, 1, nil}, {3, 0, hello, 0, nil}, {4, 0, routes}, {5, 0, hello},

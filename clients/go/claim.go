@@ -34,7 +34,7 @@ type claimant struct {
 }
 
 func (c *claimant) isDue(conflicts int) bool {
-	return conflicts >= claimConflicts && time.Since(c.begin) >= claimAge && !c.denied && c.grid.hasRelease05()
+	return conflicts >= claimConflicts && time.Since(c.begin) >= claimAge && !c.denied
 }
 
 // claim waits until the keys are reserved for an attempt of the given duration, and reports whether they are.

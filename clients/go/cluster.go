@@ -13,18 +13,26 @@ import (
 
 // An address can be reused by another cluster, so the client checks every connection before it sends requests on it.
 
-var errNotReady = errors.New("not ready")
+const levelMin = 7 // The lowest format level that has every feature of this client
+
+var (
+	errNotReady = errors.New("not ready")
+	errTooOld   = errors.New("the server is too old for this client; " + upgradeAdvice)
+)
 
 // clusterIdentity is the cluster that a client belongs to.
 type clusterIdentity struct {
 	id     string // Empty until the first connection
 	name   string
-	named  bool // The name is known, although it may be empty. The oldest servers do not report one
+	named  bool // The name is known, although it may be empty
 	stated bool // The name comes from the program
 }
 
 // check accepts the same cluster even if it has been renamed, and a restored one, which has the same name but another ID.
 func (c clusterIdentity) check(hello *hello) error {
+	if hello.level < levelMin { // It would ignore the options that it does not know, and give wrong results
+		return errTooOld
+	}
 	if !c.named || hello.name == c.name || c.id != "" && hello.cluster == c.id {
 		return nil
 	}

@@ -74,7 +74,8 @@ func TestPrimaryIsVerifiedBeforeUse(t *testing.T) {
 		if one.id == "silent" {
 			p.wait(silence)
 		} else {
-			p.reply(primary, [][]any{{"$h", 0, map[string]any{"cluster": one.id, "cluster_name": one.name, "window": []any{9, 999}}}}, false)
+			p.reply(primary, [][]any{{"$h", 0, map[string]any{"cluster": one.id, "cluster_name": one.name, "level": levelMin,
+				"window": []any{9, 999}}}}, false)
 			p.pump()
 		}
 		want(t, []any{flying, one.target}, []any{m.open.first.state, m.open.first.link.endpoint}, nil)

@@ -53,11 +53,11 @@ func (c collection[V]) Do(ctx context.Context, command string, arguments ...any)
 	if slices.Contains(queryCommands, command) {
 		op, kind = "QUERY", read
 	} else if m.options.ttl != 0 {
-		options = append(options, pair{"px", m.options.ttl}, needsRelease04)
+		options = append(options, pair{"px", m.options.ttl})
 	}
 	r, _ := newRequest(kind, slotOf(c.key), op, m.name, bin(c.key), words, options)
 	if err := cmp.Or(m.run(ctx, r), check(r, command, m.name, c.key)); err != nil {
-		return nil, explainOldServer(err, options)
+		return nil, err
 	}
 	return r.value, nil
 }

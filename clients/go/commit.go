@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"slices"
 	"time"
 )
 
@@ -30,8 +29,6 @@ func (s Step) record(id int) []any {
 func (s Step) overwrites() bool { return s.op == "PUT" || s.op == "DEL" }
 
 func (s Step) usesQueue() bool { return s.op == "ACK" || optionOf(s.options, "queue") != nil }
-
-func (s Step) needsRelease05() bool { return s.op != "" && !s.overwrites() && !s.usesQueue() }
 
 // isEmptyPush reports whether the step is a push without values, which the server would reject.
 func (s Step) isEmptyPush() bool {
@@ -69,8 +66,6 @@ func (m *Map[V]) ThenAddFloat(key string, amount float64, options ...WriteOption
 
 func (m *Map[V]) thenIncrement(op, key string, amount any, options []WriteOption) Step {
 	pairs, err := writingOf("an increment in a transaction", m.options, options, "px", "initial", "newttl")
-	// Every server that accepts this record knows all of its options.
-	pairs = slices.DeleteFunc(pairs, func(option pair) bool { return option.name == "must" })
 	return Step{op: op, name: nearKey{m.name, key}, value: amount, options: pairs, err: cmp.Or(m.checkTransactional(), err)}
 }
 
@@ -114,16 +109,11 @@ func (m *Map[V]) checkTransactional() error {
 // Commit applies all of the writes, atomically and exactly once, if all of the conditions hold. It reports whether they
 // held. The keys may be in any maps.
 func (g *Grid) Commit(ctx context.Context, steps ...Step) (bool, error) {
-	return g.commit(ctx, steps, txMode{})
+	return g.commit(ctx, steps, 0)
 }
 
-// txMode says how a TRANSACT is ordered with the client's other requests.
-type txMode struct {
-	optimistic bool   // Transact retries it after a conflict
-	ticket     uint64 // The ticket under which its keys were claimed, or 0
-}
-
-func (g *Grid) commit(ctx context.Context, steps []Step, mode txMode) (committed bool, err error) {
+// commit takes the ticket under which the keys were claimed, or 0.
+func (g *Grid) commit(ctx context.Context, steps []Step, ticket uint64) (committed bool, err error) {
 	var conditions, records []any
 	var options []pair
 	for _, step := range steps {
@@ -140,28 +130,22 @@ func (g *Grid) commit(ctx context.Context, steps []Step, mode txMode) (committed
 			records = append(records, step.record(len(records)+1))
 		}
 	}
-	if options != nil || slices.ContainsFunc(steps, func(step Step) bool { return step.usesQueue() && !step.isEmptyPush() }) {
-		options = append(options, needsRelease04)
-	}
-	if mode.ticket != 0 {
-		options = append(options, pair{"ticket", mode.ticket})
+	if ticket != 0 {
+		options = append(options, pair{"ticket", ticket})
 	}
 	jobs := beginAcks(steps)
-	r, err := g.sendTransaction(ctx, conditions, records, mode, StatusMismatch, options...)
+	r, err := g.sendTransaction(ctx, conditions, records, ticket, StatusMismatch, options...)
 	committed = err == nil && r.status == StatusOK
 	endAcks(jobs, committed, err)
-	if slices.ContainsFunc(steps, Step.needsRelease05) {
-		return committed, g.explainRelease05(err)
-	}
-	return committed, explainOldServer(err, options)
+	return committed, err
 }
 
-func (g *Grid) sendTransaction(ctx context.Context, conditions, records []any, mode txMode, allowed Status,
+func (g *Grid) sendTransaction(ctx context.Context, conditions, records []any, ticket uint64, allowed Status,
 	options ...pair) (*request, error) {
 	r, err := newRequest(read, -1, "TRANSACT", nil, nil, []any{conditions, records}, options)
 	if err == nil {
-		// Concurrent calls have no order, and from release 0.5 transactions that are in flight together share disk syncs.
-		r.optimistic, r.urgent = mode.optimistic || g.hasRelease05(), mode.ticket != 0
+		// Concurrent calls have no order, and transactions that are in flight together share disk syncs.
+		r.optimistic, r.urgent = true, ticket != 0
 		err = g.sockets.run(ctx, r)
 	}
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"math"
 	"slices"
-	"sync/atomic"
 )
 
 // The state machine of a client, without sockets and clocks. doc/reference/protocol.md, section 14, has its rules, and
@@ -372,7 +371,6 @@ type machine struct {
 	onDone       func(r *request) // Before anybody is told
 	search       search
 	cluster      clusterIdentity
-	level        atomic.Int64 // The cluster's format level. Callers read it without the mutex
 
 	carriesRenewals bool   // See channel.go
 	onReconnect     func() // A server may have restarted

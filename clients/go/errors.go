@@ -37,8 +37,11 @@ var (
 // ErrLeaseLost means that a transaction changed nothing, because a job that it acknowledged was no longer leased.
 var ErrLeaseLost = errors.New("the job's lease has ended; nothing was changed")
 
-// ErrServerTooOld means that a call needs a newer server, and changed nothing. It is also an ErrRefused.
-var ErrServerTooOld = errors.New("this call needs a later release of zgrid; upgrade all members, then run `zgrid upgrade finish`")
+// ErrServerTooOld means that the servers do not support this client or request, or that an upgrade has not been finished.
+// Nothing was changed. It is also an ErrRefused.
+var ErrServerTooOld = errors.New("the server does not support this request; " + upgradeAdvice)
+
+const upgradeAdvice = "upgrade all members, then run `zgrid upgrade finish`"
 
 // ErrClusterMismatch means that the server's cluster has another name than the one that the client expects. Nothing was
 // changed, and the client recovers when its own cluster returns. It is also an ErrUnavailable.
@@ -110,7 +113,7 @@ var statusErrors = map[Status]error{StatusNotFound: ErrNotFound, StatusExists: E
 	StatusMaybe: ErrMaybe, StatusMoved: ErrUnavailable, StatusTryAgain: ErrUnavailable, StatusBusy: ErrUnavailable,
 	StatusUnavailable: ErrUnavailable, StatusTimeout: ErrTimeout, StatusSessionExpired: ErrUnavailable,
 	StatusClusterMismatch: ErrClusterMismatch, StatusNoMem: ErrFull, StatusLocked: ErrLocked,
-	StatusCursorExpired: ErrCursorExpired, StatusReplaced: ErrReplaced}
+	StatusCursorExpired: ErrCursorExpired, StatusReplaced: ErrReplaced, StatusBadOp: ErrServerTooOld}
 
 // Error is what a call returns. errors.Is tells its kind, and whether a context has ended the call.
 type Error struct {

@@ -67,10 +67,9 @@ func (f *feed) requestWithWait(wait int64, flags ...pair) *request {
 	return r
 }
 
-// release returns the CHANGES that closes the watch, which the server would otherwise report as hung. A server of
-// release 0.3 returns a change instead.
+// release returns the CHANGES that closes the watch, which the server would otherwise report as hung.
 func (f *feed) release() *request {
-	r, _ := newRequest(read, -1, "CHANGES", f.table, nil, f.cursor, []pair{{"release", true}, {"count", int64(1)}})
+	r, _ := newRequest(read, -1, "CHANGES", f.table, nil, f.cursor, []pair{{"release", true}})
 	return r
 }
 

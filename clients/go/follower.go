@@ -30,13 +30,11 @@ type follower[V any] struct {
 	reporter tableReporter[V]
 	life     context.Context
 
-	feed      feed           // Only its cursor is used, because the changes go straight into commit
-	commit    tableCommit[V] // The changes since the last end of a commit
-	snapshot  *tableContents // Not nil while a snapshot is being read
-	ahead     *poll          // A request that was sent before the previous reply was applied, or nil
-	round     syncRound
-	probe     chan time.Time // Receives the start time of the running probe, or zero if it fails
-	reachedAt time.Time      // When all partitions were found reachable during the current check, or zero
+	feed     feed           // Only its cursor is used, because the changes go straight into commit
+	commit   tableCommit[V] // The changes since the last end of a commit
+	snapshot *tableContents // Not nil while a snapshot is being read
+	ahead    *poll          // A request that was sent before the previous reply was applied, or nil
+	round    syncRound
 }
 
 // syncRound is a series of requests that serves the calls of Sync which were waiting when it began. The server needs its
@@ -56,7 +54,7 @@ type poll struct {
 
 func (f *follower[V]) run() {
 	defer f.table.end()
-	defer func() { f.release(&f.feed) }()
+	defer f.release()
 	defer f.dropAhead()
 	f.restart()
 	for f.life.Err() == nil {
@@ -73,12 +71,9 @@ func (f *follower[V]) run() {
 				failure.Detail = "some changes are no longer available, so the table is reading a new snapshot"
 			}
 			f.restart()
-		case errors.Is(err, ErrServerTooOld):
-			f.release(&f.feed)
-			f.restart()
 		case errors.Is(err, ErrTableFull) && f.snapshot == nil:
 			// Additions can arrive before earlier removals in other partitions, so only a snapshot proves an excess.
-			f.release(&f.feed)
+			f.release()
 			f.restart()
 			err = &Error{Op: "Follow", Status: StatusTryAgain, kind: ErrUnavailable,
 				Detail: "reading a new snapshot to check the table's size"}
@@ -86,17 +81,14 @@ func (f *follower[V]) run() {
 			f.table.health.finish(TableStale, err)
 			return
 		}
-		f.reachedAt, f.round = time.Time{}, syncRound{}
+		f.round = syncRound{}
 		pause(f.life, f.table.health.fail(err, 0))
 	}
 }
 
-func (f *follower[V]) newFeed(snapshot bool) feed {
-	return feed{table: f.table.source.name, options: watchOptions{key: bin(f.prefix), prefix: true, snapshot: snapshot}}
-}
-
 func (f *follower[V]) restart() {
-	f.feed, f.snapshot = f.newFeed(true), &tableContents{}
+	f.feed = feed{table: f.table.source.name, options: watchOptions{key: bin(f.prefix), prefix: true, snapshot: true}}
+	f.snapshot = &tableContents{}
 	f.commit.reset()
 }
 
@@ -166,15 +158,12 @@ func (f *follower[V]) accept(r *request) (reply tableReply, err error) {
 			f.feed.cursor = reply.cursor
 		}
 	}
-	if f.withRows && (r.status == StatusBadOp || err == nil && !reply.hasCommits) {
-		return reply, tooOld(Error{Op: "Follow with Rows", Map: f.feed.table, Key: f.prefix, Status: StatusBadOp}, "0.7")
-	}
 	return reply, err
 }
 
-func (f *follower[V]) release(open *feed) {
-	if open.cursor != "" {
-		f.table.source.grid.sockets.start(open.release())
+func (f *follower[V]) release() {
+	if f.feed.cursor != "" {
+		f.table.source.grid.sockets.start(f.feed.release())
 	}
 }
 
@@ -199,8 +188,8 @@ func (f *follower[V]) step() error {
 	if err := f.apply(&reply); err != nil {
 		return fmt.Errorf("zgrid: cannot follow %.100q in %s: %w", f.prefix, t.source, err)
 	}
-	// With whole commits, a request without a wait catches up with all earlier writes, even while it ends a snapshot.
-	endsSynced := f.snapshot == nil && reply.hasCommits && wait == 0 && reply.confirms()
+	// A request without a wait catches up with all earlier writes, even while it ends a snapshot.
+	endsSynced := f.snapshot == nil && wait == 0 && reply.confirms()
 	switch {
 	case wasInSnapshot && !endsSynced || reply.behind || f.life.Err() != nil:
 	case reply.confirms() && wait > 0 && received.Sub(sent) < followProofAge:
@@ -212,8 +201,6 @@ func (f *follower[V]) step() error {
 			f.round = syncRound{}
 			t.health.wake()
 		}
-	case wait == 0:
-		f.checkByProbe()
 	}
 	return nil
 }
@@ -234,32 +221,6 @@ func (f *follower[V]) planSync() {
 // confirm marks the table as synced, given the time at which all partitions were asked.
 func (f *follower[V]) confirm(askedAt time.Time) {
 	f.table.health.confirm(askedAt.Add(followStaleAfter), false)
-	f.probe, f.reachedAt = nil, time.Time{}
-}
-
-// checkByProbe is for servers before release 0.6, which never send the flag reachable, and may never send an empty
-// reply on a busy map. Opening another watch also needs all partitions, so the table does that instead, and is synced
-// when it has caught up once more. The probe has its own goroutine, so that it delays no changes in a partial outage.
-func (f *follower[V]) checkByProbe() {
-	switch {
-	case !f.reachedAt.IsZero():
-		f.confirm(f.reachedAt)
-	case f.probe == nil:
-		f.probe = make(chan time.Time, 1)
-		go f.runProbe(f.probe)
-	case len(f.probe) > 0:
-		f.reachedAt, f.probe = <-f.probe, nil
-	}
-}
-
-func (f *follower[V]) runProbe(result chan<- time.Time) {
-	sent, probe := time.Now(), f.newFeed(false)
-	defer f.release(&probe)
-	if r := probe.requestWithWait(0); f.table.source.run(f.life, r) != nil || probe.accept(r) != nil {
-		sent = time.Time{}
-		pause(f.life, retryPause)
-	}
-	result <- sent
 }
 
 // apply makes each commit that ends in the reply visible, and keeps the remaining changes for the next reply.

@@ -70,8 +70,6 @@ func (j *Job[V]) finish(ctx context.Context, reason string, options ...pair) (bo
 	_, err := j.queue.call(ctx, write, "ACK", withReason(j.Receipt, reason), options...)
 	if errors.Is(err, ErrNotFound) {
 		renewal.markGone()
-	} else if reason != "" && j.queue.err == nil {
-		err = j.queue.source.grid.explainRelease05(err)
 	}
 	renewal.endAck(err == nil, err)
 	j.state.abandon() // Even if the request has failed, the program is done with the job
@@ -85,14 +83,6 @@ func withReason(receipt, reason string) any {
 	}
 	reason = strings.ToValidUTF8(reason, "\uFFFD")
 	return []any{receipt, strings.ToValidUTF8(reason[:min(len(reason), reasonMax)], "")}
-}
-
-// automaticReason returns a reason that the program has not asked for, or nothing if the servers would reject it.
-func (g *Grid) automaticReason(reason string) string {
-	if !g.hasRelease05() {
-		return ""
-	}
-	return reason
 }
 
 // lingering returns a context that outlasts the cancellation of ctx by grace, but keeps its deadline unless that has passed.

@@ -156,7 +156,7 @@ func (k *jobRenewal) extend(ctx context.Context, lease time.Duration) error {
 
 func (k *jobRenewal) releaseOnClose() {
 	k.update(func() {
-		reason := k.grid.automaticReason("the worker closed its client before it finished the job")
+		const reason = "the worker closed its client before it finished the job"
 		k.grid.sockets.start(k.request(withReason(k.receipt, reason), pair{"release", true}))
 		k.gone = true
 	})

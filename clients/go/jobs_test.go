@@ -5,7 +5,6 @@ package zgrid
 import (
 	"context"
 	"errors"
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -105,23 +104,4 @@ func TestJobsCountOnce(t *testing.T) {
 	}
 	workers.Wait()
 	want(t, []any{100, QueueStats{}}, []any{must(counts.Get(ctx, "n")), must(jobs.Stats(ctx))}, nil)
-}
-
-func TestRelease03(t *testing.T) {
-	ctx := patiently(t)
-	url, _ := startServer(t, os.Getenv("ZGRIDD_0_3"), "tcp://127.0.0.1:0")
-	grid := must(Connect(ctx, url))
-	defer grid.Close()
-	m := MapOf[string](grid, "m", TTL(time.Hour))
-	jobs := m.Queue("jobs")
-	must(jobs.Push(ctx, "a"))
-	job := must(jobs.Take(ctx))
-	for _, err := range []error{jobs.PushAfter(ctx, time.Hour, "b"), errorOf(jobs.Stats(ctx)),
-		errorOf(jobs.WithMaxAttempts(2).Take(ctx)), errorOf(job.ReleaseAfter(ctx, time.Hour)),
-		errorOf(grid.Commit(ctx, job.ThenAck())), errorOf(grid.Commit(ctx, IfFence(1), m.ThenSet("k", "v"))),
-		errorOf(m.SetOf("set").Add(ctx, "a"))} {
-		want(t, ErrServerTooOld, nil, err)
-	}
-	want(t, []any{true, false, "v", true}, []any{must(job.Ack(ctx)), must(m.Watch(ctx, Snapshot)).InSnapshot(),
-		must(m.GetOrLoad(ctx, "k", constant("v"))), must(grid.Commit(ctx, m.ThenDelete("k")))}, nil)
 }

@@ -151,12 +151,3 @@ func TestKeepWaitsForMemory(t *testing.T) {
 	want(t, nil, nil, kept.WaitUp(ctx))
 	want(t, []byte("v"), must(m.Get(ctx, "small")), nil)
 }
-
-func TestKeepNeedsRelease06(t *testing.T) {
-	url, _ := startServer(t, os.Getenv("ZGRIDD_0_4"), "tcp://127.0.0.1:0")
-	ctx, m := patiently(t), MapOf[int](connectTo(t, url), "m")
-	err := must(m.Keep("k", 1)).WaitUp(ctx)
-	want(t, ErrServerTooOld, nil, err)
-	want(t, true, strings.Contains(fmt.Sprint(err), "release 0.6"), nil)
-	want(t, nil, nil, must(m.Follow("", nil)).WaitSynced(ctx))
-}

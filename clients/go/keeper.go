@@ -189,15 +189,7 @@ func (k *keeper) check(r *request) error {
 	if !ok {
 		return err
 	}
-	if k.ifFree && olderRefusalOf(failure) == noKeepNXIn06 {
-		failure.Status = StatusBadOp
-	}
-	switch {
-	case failure.Status == StatusBadOp && (k.ifFree || k.op == "OWN"):
-		return tooOld(*failure, "0.7")
-	case failure.Status == StatusBadOp:
-		return tooOld(*failure, "0.6")
-	case failure.Status == StatusExists || failure.Status == StatusReplaced && k.ifFree && k.token.Load() == 0:
+	if failure.Status == StatusExists || failure.Status == StatusReplaced && k.ifFree && k.token.Load() == 0 {
 		failure.Status, failure.kind, failure.Detail = StatusExists, ErrNameTaken, ""
 		if len(k.names) > 1 {
 			failure.Key, failure.Detail = "", fmt.Sprintf("all %d names are taken", len(k.names))

@@ -36,7 +36,7 @@ type sharedLoad struct {
 // the loader panics, or its context or process ends, the next caller runs its own. The options TTL and Fence apply.
 //
 // A value that is stored while the loader runs is kept, and is returned instead. If the key is deleted meanwhile, the
-// loaded value is returned but not stored, unless the server is older than release 0.4.
+// loaded value is returned but not stored.
 //
 // The wait ends with the context's deadline, or with ErrLocked after a minute if there is none.
 func (m *Map[V]) GetOrLoad(ctx context.Context, key string, loader func(ctx context.Context, key string) (V, error),
@@ -142,18 +142,15 @@ func (m *Map[V]) lockForLoad(ctx context.Context, key string, limit time.Time) (
 }
 
 // storeLoaded stores a value unless the key has changed since the ticket was issued. It returns what the key now holds, or
-// the loaded value and false if the key was deleted. Servers before release 0.4 issue no tickets.
+// the loaded value and false if the key was deleted.
 func (m *Map[V]) storeLoaded(ctx context.Context, key string, value V, ticket uint64, pairs []pair) ([]byte, bool, error) {
 	data, err := encodeWith(m.options.codec, value)
 	if err != nil {
 		return nil, false, err
 	}
 	condition := []pair{{"load", true}, {"ifversion", ticket}}
-	if ticket == 0 {
-		condition = []pair{{"nx", true}, {"get", true}}
-	}
 	r, _ := m.writeOf("PUT", key, data, append(condition, pairs...))
-	err = cmp.Or(m.run(ctx, r), check(r, "PUT", m.name, key, StatusExists, StatusMismatch))
+	err = cmp.Or(m.run(ctx, r), check(r, "PUT", m.name, key, StatusMismatch))
 	if err == nil && r.status == StatusMismatch {
 		if r, err = m.read(ctx, "GET", key); errors.Is(err, ErrNotFound) {
 			return data, false, nil

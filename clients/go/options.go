@@ -137,9 +137,9 @@ func writingOf(op string, of mapOptions, options []WriteOption, taken ...string)
 		if !known {
 			return nil, fmt.Errorf("zgrid: %s has no option %T", op, options[at])
 		}
-		if one.name == "newttl" { // An older server must refuse the option instead of ignoring it
+		if one.name == "newttl" {
 			w.pairs[at].name = "px"
-			w.pairs = append(w.pairs, pair{"newttl", true}, pair{"must", []any{"newttl"}})
+			w.pairs = append(w.pairs, pair{"newttl", true})
 		}
 		timed = timed || w.pairs[at].name == "px" || one.name == "keepttl"
 		fenced = fenced || one.name == "fence"

@@ -144,18 +144,3 @@ func TestClaimsGetDifferentNames(t *testing.T) {
 	want(t, ErrFenced, nil, errorOf(m.grid.Commit(ctx, IfHeld(former.Fence()), write)))
 	must(m.Delete(ctx, "result"))
 }
-
-func TestTablesWithAnOldServer(t *testing.T) {
-	url, _ := startServer(t, os.Getenv("ZGRIDD_0_4"), "tcp://127.0.0.1:0")
-	ctx, m := patiently(t), MapOf[int](connectTo(t, url), "m")
-	for _, err := range []error{must(m.Own("k")).WaitUp(ctx), errorOf(m.Claim(ctx, []string{"k"}, 1)),
-		must(m.Follow("", nil, Rows)).Sync(ctx)} {
-		want(t, ErrServerTooOld, nil, err)
-		want(t, true, strings.Contains(fmt.Sprint(err), "release 0.7"), nil)
-	}
-	table := must(m.Follow("", nil))
-	for number := range 20 {
-		want(t, nil, nil, errors.Join(m.Set(ctx, "k", number), table.Sync(ctx)))
-		want(t, map[string]int{"k": number}, maps.Collect(table.All()), nil)
-	}
-}

@@ -299,14 +299,14 @@ func TestClaimStaysWithANameInDoubt(t *testing.T) {
 	want(t, []any{KeptUp, uint64(8)}, []any{kept.State(), kept.Token()}, nil)
 }
 
-func TestOwnersNeedRelease07(t *testing.T) {
+func TestOwnersReportUnsupportedRequests(t *testing.T) {
 	s, ctx := newScript(t), patiently(t)
 	m := MapOf[int](s.grid, "m")
 	owned, kept := must(m.Own("k")), must(m.Keep("k", 1, IfFree))
 	s.expect("OWN").fail(StatusBadOp)
-	s.expect("KEEP").finish(StatusMalformed, nil, 0, map[string]any{"error": "option nx is not allowed"})
+	s.expect("KEEP").fail(StatusBadOp)
 	for _, err := range []error{owned.WaitUp(ctx), kept.WaitUp(ctx)} {
 		want(t, ErrServerTooOld, nil, err)
-		want(t, true, strings.Contains(fmt.Sprint(err), "release 0.7"), nil)
+		want(t, true, strings.Contains(fmt.Sprint(err), "zgrid upgrade finish"), nil)
 	}
 }

@@ -89,7 +89,7 @@ func (q *Queue[V]) RequeueDead(ctx context.Context, count int64) (moved int64, e
 	for moved < count {
 		r, err := q.call(ctx, write, "REQUEUE", nil, pair{"count", min(count-moved, math.MaxInt32)})
 		if err != nil {
-			return moved, q.source.grid.explainRelease05(err)
+			return moved, err
 		}
 		counts, _ := r.value.([]any)
 		if len(counts) < 2 {
@@ -121,9 +121,6 @@ func (q *Queue[V]) Stats(ctx context.Context) (QueueStats, error) {
 
 // call executes one operation on the queue's key.
 func (q *Queue[V]) call(ctx context.Context, kind kind, op string, value any, options ...pair) (*request, error) {
-	if optionOf(options, "delay") != nil || optionOf(options, "attempts") != nil {
-		options = append(options, needsRelease04)
-	}
 	r, err := newRequest(kind, slotOf(q.key), op, q.source.name, bin(q.key), value, options)
 	if err = cmp.Or(q.err, err); err != nil {
 		return nil, err
@@ -136,7 +133,7 @@ func (q *Queue[V]) call(ctx context.Context, kind kind, op string, value any, op
 	if err := q.source.run(ctx, r); err != nil {
 		return nil, err
 	}
-	return r, explainOldServer(check(r, op, q.source.name, q.key), options)
+	return r, check(r, op, q.source.name, q.key)
 }
 
 // Push appends values, atomically and exactly once, and returns the new length. Together they must fit within the
@@ -251,7 +248,7 @@ func (q *Queue[V]) takeOnce(ctx context.Context, chosen takeOptions, options []p
 	}
 	job, err := q.jobOf(r)
 	if errors.Is(err, ErrCodec) && q.maxAttempts > 0 {
-		_, err = q.call(ctx, write, "ACK", withReason(job.Receipt, grid.automaticReason(err.Error())), pair{"release", true})
+		_, err = q.call(ctx, write, "ACK", withReason(job.Receipt, err.Error()), pair{"release", true})
 		_, err = existed(err)
 		return nil, err
 	}

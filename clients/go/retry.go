@@ -521,6 +521,8 @@ func (m *machine) giveUp(r *request) {
 		m.useOf(r).written = nil // See endSessions
 	} else if m.search.foundMismatch() {
 		status, r.cause, r.misdirected = StatusClusterMismatch, m.search.cause(), true
+	} else if m.search.foundTooOld() {
+		status, r.cause = StatusBadOp, m.search.cause()
 	} else if r.refused == StatusUnavailable || r.refused == StatusBusy || r.refused == StatusTryAgain {
 		status = r.refused
 	} else if m.router == nil {

@@ -24,9 +24,8 @@ type hello struct {
 	batch       int
 	frame       int
 	partitions  int
-	level       int64 // The format level, or 0 before release 0.5
+	level       int64 // The cluster's format level
 	clock       int64 // The cluster's time, or 0 if it has no AP maps
-	bye         bool  // The session can be ended with BYE
 	isolated    bool  // The member has had no quorum for a while
 }
 
@@ -42,7 +41,7 @@ func helloOf(answer *request) *hello {
 		windowBytes: int(numberOf(window[1])), batch: max(1, int(numberOf(value["batch"]))),
 		frame: int(numberOf(value["frame"])), isolated: numberOf(value["isolated"]) != 0,
 		name: textOf(value["cluster_name"]), named: value["cluster_name"] != nil, level: numberOf(value["level"]),
-		partitions: int(numberOf(value["partitions"])), bye: numberOf(value["bye"]) != 0, clock: numberOf(value["clock"])}
+		partitions: int(numberOf(value["partitions"])), clock: numberOf(value["clock"])}
 }
 
 // link is the one to an endpoint. nil: it cannot be reached from here.
@@ -105,7 +104,6 @@ func (m *machine) learn() {
 // takeHello takes limits and session from the router's HELLO: each has another one. The second is for locks.
 func (m *machine) takeHello(hello *hello) {
 	m.cluster.learnName(hello)
-	m.level.Store(hello.level)
 	m.hasClock, m.clockOffset = hello.clock != 0, hello.clock-m.now
 	if m.isolated = hello.isolated; m.isolated {
 		m.search.begin(false)

@@ -164,9 +164,9 @@ func (s *search) answer(from *link, answer *request) {
 	}
 	s.asked[from] = true // An earlier search may have asked it
 	if err := s.machine.cluster.check(hello); err != nil {
-		s.causes[from.endpoint], s.mismatched[from.endpoint] = err, true
+		s.causes[from.endpoint], s.mismatched[from.endpoint] = err, !errors.Is(err, errTooOld)
 		s.publishFailure()
-		if s.displaced() {
+		if s.denied() || s.displaced() {
 			s.machine.lookAt = s.machine.now
 		}
 		return
@@ -262,6 +262,8 @@ func (s *search) publishFailure() {
 	failure := &Error{Op: "connect", Status: StatusUnavailable, kind: ErrUnavailable, Detail: s.cause()}
 	if s.foundMismatch() {
 		failure.Status, failure.kind = StatusClusterMismatch, ErrClusterMismatch
+	} else if s.foundTooOld() {
+		failure.Status, failure.kind = StatusBadOp, ErrServerTooOld
 	}
 	for endpoint, why := range s.causes {
 		if errors.Is(why, errLoginRefused) {
@@ -282,10 +284,16 @@ func (s *search) forget(endpoint string) {
 	}
 }
 
-// denied: no server knows the user, so that waiting is of no use.
+// denied reports whether every server rejects the user or is too old, so that waiting is of no use.
 func (s *search) denied() bool {
-	return s.machine.router == nil &&
-		!slices.ContainsFunc(s.configured, func(end string) bool { return !errors.Is(s.causes[end], errLoginRefused) })
+	return s.machine.router == nil && !slices.ContainsFunc(s.configured, func(end string) bool {
+		return !errors.Is(s.causes[end], errLoginRefused) && !errors.Is(s.causes[end], errTooOld)
+	})
+}
+
+// foundTooOld reports whether the client has no router, and a server at a configured address is too old.
+func (s *search) foundTooOld() bool {
+	return s.machine.router == nil && slices.ContainsFunc(s.configured, func(end string) bool { return errors.Is(s.causes[end], errTooOld) })
 }
 
 // foundMismatch reports whether the client has no router, and a cluster with another name has a configured address.

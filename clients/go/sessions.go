@@ -11,9 +11,6 @@ type sessionUse struct {
 }
 
 func newSessionUse(hello *hello) sessionUse {
-	if !hello.bye {
-		return sessionUse{}
-	}
 	return sessionUse{hello.session, make([]bool, min(max(hello.partitions, 0), 1<<14))}
 }
 

@@ -93,7 +93,7 @@ func TestCommitSpansReplies(t *testing.T) {
 	s.expect("CHANGES").fail(StatusCursorExpired)
 	s.expect("CHANGES").changes(endsAt(2), putOf("b", "5"), putOf("c", "7"))
 	want(t, "c=7", next(), nil)
-	s.expect("CHANGES").changes(nil, putOf("b", "8"), putOf("c", "9")) // A server without commits
+	s.expect("CHANGES").changes(map[string]any{"ends": []any{2}}, putOf("b", "8"), putOf("c", "9"))
 	want(t, "b=8, c=9", next(), nil)
 }
 
@@ -240,16 +240,6 @@ func TestSyncNeedsALaterRequest(t *testing.T) {
 	want(t, context.DeadlineExceeded, nil, table.Sync(briefly(t)))
 	table.Close()
 	want(t, ErrClosed, nil, table.Sync(ctx))
-}
-
-func TestRowsNeedRelease07(t *testing.T) {
-	s := newScript(t)
-	table := must(MapOf[int](s.grid, "m").Follow("", nil, Rows))
-	s.expect("CHANGES").changes(nil, putOf("a", "1")) // Release 0.6 ignores the option
-	err := table.WaitSynced(patiently(t))
-	want(t, ErrServerTooOld, nil, err)
-	want(t, []any{true, 0}, []any{strings.Contains(err.Error(), "release 0.7"), table.Len()}, nil)
-	want(t, true, s.expect("CHANGES").options["snapshot"], nil)
 }
 
 // readReply does what a follower does with a reply, and returns the first error.

@@ -18,7 +18,6 @@ type tableReply struct {
 	count      int
 	changes    decoder
 	ends       []int // A commit ends after each of these numbers of changes
-	hasCommits bool  // The server has said where commits end, which needs format level 7
 	inSnapshot bool
 	behind     bool // The server knows of changes that have not been fetched
 	reachable  bool // Every partition has answered
@@ -55,9 +54,6 @@ func parseTableReply(value rawValue) (tableReply, error) {
 	if parts > 2 && d.peek() != 0xc0 {
 		reply.readInfo(&d)
 	}
-	if !reply.hasCommits && !reply.inSnapshot {
-		reply.ends = []int{reply.count}
-	}
 	previous := 0
 	for _, end := range reply.ends {
 		if end < previous || end > reply.count {
@@ -81,7 +77,7 @@ func (r *tableReply) readInfo(d *decoder) {
 		case "reachable":
 			r.reachable = d.next(0) == true
 		case "ends":
-			r.hasCommits, r.ends = true, make([]int, d.bounded(d.array()))
+			r.ends = make([]int, d.bounded(d.array()))
 			for at := range r.ends {
 				r.ends[at] = int(numberOf(d.next(0)))
 			}

@@ -137,7 +137,7 @@ func (tx *Tx) attempt(fn func(*Tx) error, fence []Step) (conflict bool, err erro
 }
 
 func (tx *Tx) commit(steps []Step) (bool, error) {
-	return tx.grid.commit(tx.ctx, steps, txMode{optimistic: len(tx.order) > 0, ticket: tx.ticket})
+	return tx.grid.commit(tx.ctx, steps, tx.ticket)
 }
 
 // finish rejects further calls, and returns the first failure.

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -159,7 +158,6 @@ func TestSlowTransactionGetsItsTurn(t *testing.T) {
 func TestUnusedClaimIsReleased(t *testing.T) {
 	grid := &Grid{codec: auto, sockets: newSockets(nil, 20*time.Second, &safety{})}
 	defer grid.Close()
-	grid.sockets.machine.level.Store(5)
 	var claims []*request
 	grid.sockets.machine.onDone = func(r *request) {
 		if strings.Contains(string(r.body), "CLAIM") {
@@ -179,27 +177,4 @@ func TestUnusedClaimIsReleased(t *testing.T) {
 	}()
 	eventually(t, func() bool { return answer(grid.sockets, []any{int64(StatusOK), nil, nil}) == nil && len(result) > 0 })
 	want(t, []any{"claimed", 2, true}, []any{<-result, len(claims), strings.Contains(string(claims[1].body), "release")}, nil)
-}
-
-func TestServersBeforeRelease05(t *testing.T) {
-	for _, variable := range []string{"ZGRIDD_0_3", "ZGRIDD_0_4"} {
-		t.Run(variable, func(t *testing.T) {
-			url, _ := startServer(t, os.Getenv(variable), "tcp://127.0.0.1:0")
-			ctx, grid := patiently(t), connectTo(t, url)
-			m := MapOf[int](grid, "m")
-			must(m.Queue("jobs").Push(ctx, 1))
-			job, lock := must(m.Queue("jobs").Take(ctx, AutoRenew)), must(grid.Lock(ctx, "lock"))
-			for at, err := range []error{errorOf(grid.Commit(ctx, IfHeld(lock.Fence()), job.ThenAck())),
-				errorOf(grid.Commit(ctx, m.ThenAdd("k", 1))), errorOf(grid.Commit(ctx, m.SetOf("k").ThenDo("SADD", 1))),
-				grid.Transact(ctx, func(tx *Tx) error { return errorOf(m.List("k").In(tx).PopBack()) }),
-				errorOf(job.ReleaseWithReason(ctx, 0, "why")), errorOf(m.Queue("jobs").RequeueDead(ctx, -1))} {
-				if !errors.Is(err, ErrServerTooOld) || !strings.Contains(err.Error(), "release 0.5") {
-					t.Errorf("call %d: %v", at, err)
-				}
-			}
-			want(t, []bool{true, false}, []bool{must(job.Ack(ctx)), must(m.Has(ctx, "k"))}, nil)
-			must(m.SetOf("set").Add(ctx, 1))
-			want(t, nil, nil, grid.Transact(ctx, func(tx *Tx) error { return m.In(tx).Set("k", int(must(m.SetOf("set").In(tx).Len()))) }))
-		})
-	}
 }

@@ -18,7 +18,7 @@ func (tx *Tx) fetch(keys []nearKey) error {
 	for at, name := range keys {
 		records[at] = []any{at + 1, "GET", name.table, bin(name.key), nil, []pair{{"watch", true}}}
 	}
-	r, err := tx.grid.sendTransaction(tx.ctx, nil, records, txMode{optimistic: true, ticket: tx.ticket}, StatusTooBig)
+	r, err := tx.grid.sendTransaction(tx.ctx, nil, records, tx.ticket, StatusTooBig)
 	if err != nil || r.status == StatusTooBig { // Values that do not fit into one reply are read one by one
 		return err
 	}
@@ -104,9 +104,6 @@ func (tx *Tx) evaluate(step Step) (any, error) {
 	r, _ := newRequest(read, slotOf(name.key), sent.op, name.table, bin(name.key), sent.value, sent.options)
 	r.optimistic, r.urgent = true, tx.ticket != 0
 	err := cmp.Or(tx.grid.sockets.run(tx.ctx, r), check(r, step.op, name.table, name.key, StatusNotFound))
-	if sent.op == "PREVIEW" {
-		err = tx.grid.explainRelease05(err)
-	}
 	if err != nil {
 		return nil, tx.admit(err)
 	}

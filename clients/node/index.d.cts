@@ -720,7 +720,7 @@ export class Refused extends ZgridError {}
 export class InvalidCursor extends Refused {}
 /** Open a new watch with a snapshot. The `InvalidCursor` for another or a restarted cluster is an instance of this class too. */
 export class CursorExpired extends Refused {}
-/** The call needs a newer release on the servers. The message names it. */
+/** The servers do not support this client or request, or an upgrade has not been finished. */
 export class ServerTooOld extends Refused {}
 /** A transaction acknowledged a job whose lease had ended. Nothing was changed. */
 export class LeaseLost extends ZgridError {}

@@ -7,7 +7,6 @@ handle. It then prints "ready", and closes its client when it reads a line.
 SPDX-License-Identifier: MPL-2.0
 """
 import contextlib
-import glob
 import importlib.util
 import os
 import subprocess
@@ -68,8 +67,8 @@ def check_sessions_end(clients):
             say("the %s client has ended its sessions" % name)
 
 
-def check_close(clients, build, what, fault=lambda server: None):
-    server = Sealed([os.path.join(build, "zgridd")], None)
+def check_close(clients, what, fault):
+    server = Sealed([os.path.join(BUILD, "zgridd")], None)
     try:
         with contextlib.ExitStack() as stack:
             for name, command in clients.items():
@@ -83,10 +82,8 @@ def check_close(clients, build, what, fault=lambda server: None):
 def scenario():
     with tempfile.TemporaryDirectory() as folder:
         clients = dict(commands(folder))
-        check_close(clients, BUILD, "a frozen server", lambda server: stand_still(server.process.pid))
-        check_close(clients, BUILD, "a dead server", lambda server: server.process.kill())
-        for build in sorted(map(os.path.dirname, glob.glob(os.path.join(BUILD, "release-*", "done")))):
-            check_close(clients, build, os.path.basename(build))
+        check_close(clients, "a frozen server", lambda server: stand_still(server.process.pid))
+        check_close(clients, "a dead server", lambda server: server.process.kill())
         check_sessions_end(clients)
 
 

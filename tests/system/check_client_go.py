@@ -17,9 +17,6 @@ def scenario():
     with tempfile.TemporaryDirectory() as folder:
         go = build_go(folder)
         environment = dict(os.environ, ZGRID_CASES=os.path.join(CLIENTS, "cases.json"), ZGRIDD=os.path.abspath(BUILD + "/zgridd"))
-        for minor in "34":
-            if os.path.exists(old := os.path.join(BUILD, "release-0." + minor, "zgridd")):
-                environment["ZGRIDD_0_" + minor] = old
         return play(go, [*go, "-test.skip", "^Test(Kill|History)$"], [*go, "-test.run", "^TestKill$"],
                     [*go, "-test.run", "^TestHistory$"], environment)
 

@@ -15,9 +15,9 @@ from cluster import BUILD, check, main, stand_still
 from toolchains import JAVA
 
 
-def run_service(java: list[str], folder: str, build: str = BUILD, *flags: str) -> None:
+def run_service(java: list[str], folder: str) -> None:
     """Runs zgrid.Lifecycle against a standalone server, which it pauses, resumes, restarts and replaces on request."""
-    server = Sealed([os.path.join(build, "zgridd"), "--set", "cluster.name=orders"], folder)
+    server = Sealed([os.path.join(BUILD, "zgridd"), "--set", "cluster.name=orders"], folder)
 
     def replace(name: str) -> None:
         server.command[-1] = "cluster.name=" + name
@@ -26,7 +26,7 @@ def run_service(java: list[str], folder: str, build: str = BUILD, *flags: str) -
     actions = {"pause": lambda: stand_still(server.process.pid), "restart": server.restart,
                "resume": lambda: server.process.send_signal(signal.SIGCONT),
                "become staging": lambda: replace("staging"), "become orders": lambda: replace("orders")}
-    with subprocess.Popen([*java, "zgrid.Lifecycle", server.endpoint, *flags], text=True, stdin=subprocess.PIPE,
+    with subprocess.Popen([*java, "zgrid.Lifecycle", server.endpoint], text=True, stdin=subprocess.PIPE,
                           stdout=subprocess.PIPE) as program:
         try:
             for line in program.stdout:
@@ -46,10 +46,6 @@ def scenario():
         java = build_java()
         run([*java, "zgrid.KeyOrderTest"])
         run_service(java, folder)
-        for release in ("0.3", "0.4"):
-            old = os.path.join(BUILD, "release-" + release)
-            if os.path.exists(os.path.join(old, "done")):  # The release tests build it, which takes too long for this one
-                run_service(java, folder, old, release)
         return play([*java, "zgrid.CasesTest", os.path.join(CLIENTS, "cases.json")], [*java, "zgrid.Server"],
                     [*java, "zgrid.Kill"], [*java, "zgrid.History"])
 

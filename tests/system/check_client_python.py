@@ -5,6 +5,7 @@ another member joins before one is killed.
 SPDX-License-Identifier: MPL-2.0
 """
 import os
+import subprocess
 import sys
 
 try:
@@ -18,17 +19,30 @@ from cluster import BUILD, SOURCE, main
 
 TESTS = os.path.join(os.path.abspath(SOURCE), "clients", "python", "tests")
 PACKAGES = os.path.join(os.environ.get("CLIENT_PACKAGES") or os.path.join(BUILD, "client-packages"), "python")
+SYSTEM_PYTHON = "/usr/bin/python3"
+COMPILE_ALL = """import pathlib, sys
+for path in pathlib.Path(sys.argv[1]).rglob("*.py"):
+    compile(path.read_bytes(), path, "exec")"""
+
+
+def check_system_python() -> None:
+    """Debian 12 has Python 3.11, the oldest that the package admits."""
+    if os.path.realpath(sys.executable) == os.path.realpath(SYSTEM_PYTHON):
+        return
+    if not os.path.exists(SYSTEM_PYTHON) or subprocess.call([SYSTEM_PYTHON, "-c", "import msgpack, zmq"]):
+        print(f"{SYSTEM_PYTHON} is left out, because it needs python3-msgpack and python3-zmq")
+        return
+    run([SYSTEM_PYTHON, "-c", COMPILE_ALL, os.path.join(TESTS, "..", "zgrid")])
+    run([SYSTEM_PYTHON, "-B", os.path.join(TESTS, "check_cases.py")])
+    run([SYSTEM_PYTHON, "-B", os.path.join(TESTS, "check_kept.py"), os.path.join(BUILD, "zgridd")], seconds=180)
 
 
 def scenario():
+    check_system_python()
     run([sys.executable, "-B", os.path.join(TESTS, "check_settings.py")])
     run([sys.executable, "-B", os.path.join(TESTS, "check_ordering.py")])
-    for suite, release in ("check_service.py", "release-0.3"), ("check_workers.py", "release-0.4"), \
-            ("check_kept.py", "release-0.5"), ("check_tables.py", "release-0.6"):
-        old = os.path.join(BUILD, release)
-        builds = [BUILD, old] if os.path.exists(os.path.join(old, "done")) else [BUILD]
-        run([sys.executable, "-B", os.path.join(TESTS, suite), *(os.path.join(one, "zgridd") for one in builds)], seconds=180)
-    run([sys.executable, "-B", os.path.join(TESTS, "check_background.py"), os.path.join(BUILD, "zgridd")], seconds=180)
+    for suite in "check_service.py", "check_workers.py", "check_kept.py", "check_tables.py", "check_background.py":
+        run([sys.executable, "-B", os.path.join(TESTS, suite), os.path.join(BUILD, "zgridd")], seconds=180)
     if os.path.isdir(os.path.join(PACKAGES, "gevent")):
         with sealed() as server:
             run([sys.executable, "-B", os.path.join(TESTS, "check_gevent.py"), server.url],

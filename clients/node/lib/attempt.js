@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
-const { LEVEL_0_5, bytesOf, check, recordNeeds05 } = require('./calls.js');
+const { bytesOf, check } = require('./calls.js');
 const { copyOf } = require('./codecs.js');
 const { commitRequest, conditionsHeld, numbered, readRequest, repliesOf } = require('./commits.js');
 const { Closed, Conflict, LeaseLost, S, Timeout } = require('./errors.js');
@@ -19,6 +19,8 @@ const GRACE = 250; // A request near the deadline still gets these milliseconds,
 
 const getRecord = (map, key) => ['GET', map, key, null, { watch: true }];
 const replacesEntry = (record) => record?.[0] === 'PUT' || record?.[0] === 'DEL';
+//  Only the server can evaluate an increment or a collection command.
+const isComputed = ([op, , , , options]) => !['GET', 'PUT', 'DEL', 'ACK'].includes(op) && !options?.queue;
 const isMissing = (version) => version === 0 || version >= 2 ** 63;
 const dataOf = ({ status, value }) => (status === S.OK ? value : undefined);
 
@@ -123,7 +125,7 @@ class Attempt {
   //  Resolves with the bytes of an entry as this attempt sees them, or with undefined.
   async get(map, key) {
     const records = this.#buffered(map, key);
-    if (!replacesEntry(records.at(-1)) && records.some(recordNeeds05)) return dataOf(await this.#preview(['GET', map, key]));
+    if (!replacesEntry(records.at(-1)) && records.some(isComputed)) return dataOf(await this.#preview(['GET', map, key]));
     const write = records.findLast(replacesEntry);
     if (write) return write[3];
     const name = nameOf(map, key);
@@ -138,7 +140,7 @@ class Attempt {
   async has(map, key) {
     const last = this.#buffered(map, key).at(-1);
     const record = ['EXISTS', map, key];
-    if (last && !replacesEntry(last) && this.grid.level >= LEVEL_0_5) return (await this.#preview(record)).status === S.OK;
+    if (last && !replacesEntry(last)) return (await this.#preview(record)).status === S.OK;
     try {
       return await this.get(map, key) !== undefined;
     } catch (fault) {

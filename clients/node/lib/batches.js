@@ -3,7 +3,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
-const { LEVEL_0_5 } = require('./calls.js');
 const { numbered } = require('./commits.js');
 const { S } = require('./errors.js');
 const { DONE, FLYING, Request, WRITE } = require('./request.js');
@@ -34,7 +33,7 @@ class Batch {
 
   //  Called when a held request's turn has come. Returns whether a batch takes care of it.
   static absorb(machine, request) {
-    if (request.combinable && !request.batch && machine.level >= LEVEL_0_5) {
+    if (request.combinable && !request.batch) {
       const batch = new Batch(machine);
       if (batch.#add(request)) machine.ordering.offerFollowers(request, (next) => batch.#add(next));
       if (batch.#members.length > 1) batch.#send();

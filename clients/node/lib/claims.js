@@ -4,7 +4,6 @@
 'use strict';
 
 const { randomInt } = require('./builtins.js').crypto;
-const { LEVEL_0_5 } = require('./calls.js');
 const { readRequest } = require('./commits.js');
 const { S } = require('./errors.js');
 const { POLLS, POLL_SLOT } = require('./request.js');
@@ -31,8 +30,7 @@ class Claims {
   }
 
   areDue(conflicts) {
-    return conflicts >= CONFLICTS_MIN && performance.now() - this.#startedAt >= AGE_MIN && !this.#denied
-      && this.#grid.level >= LEVEL_0_5;
+    return conflicts >= CONFLICTS_MIN && performance.now() - this.#startedAt >= AGE_MIN && !this.#denied;
   }
 
   #request(value, options, timeout) {

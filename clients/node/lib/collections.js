@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
-const { NEEDS_0_4, bytesOf, check, distinct, textOf } = require('./calls.js');
+const { bytesOf, check, distinct, textOf } = require('./calls.js');
 const { copyOf, encodeWith, wordOf } = require('./codecs.js');
 const { rejectFence } = require('./fence.js');
 const { only } = require('./options.js');
@@ -46,7 +46,7 @@ class Collection {
     this.#map = map;
     this.#key = copyOf(bytesOf(key));
     this.#fence = fence === undefined ? undefined : { fence };
-    this.#writeOptions = px === undefined ? this.#fence : { px, fence, ...NEEDS_0_4 };
+    this.#writeOptions = px === undefined ? this.#fence : { px, fence };
   }
 
   async command(name, ...words) {

@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 'use strict';
 
-const { NEEDS_0_4, bytesOf, check, milliseconds } = require('./calls.js');
+const { bytesOf, check, milliseconds } = require('./calls.js');
 const { copyOf, encodeWith } = require('./codecs.js');
 const { S } = require('./errors.js');
 const { Fence } = require('./fence.js');
@@ -29,8 +29,7 @@ function commitRequest(conditions, writes, fence) {
   const request = requestOf(conditions, [...writes, ...held], writes.length ? WRITE : READ);
   request.combinable = writes.length > 0;
   request.written = writes.map(([, map, key]) => [map, key]);
-  if (writes.length && token !== null) request.addOptions({ fence: token, ...NEEDS_0_4 });
-  else if (writes.some(([op]) => op === 'UPDATE' || op === 'ACK')) request.addOptions(NEEDS_0_4);
+  if (writes.length && token !== null) request.addOptions({ fence: token });
   return request;
 }
 

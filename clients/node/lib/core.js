@@ -12,7 +12,7 @@
 'use strict';
 
 const { Batch } = require('./batches.js');
-const { NAMES, S } = require('./errors.js');
+const { NAMES, S, UPGRADE_ADVICE } = require('./errors.js');
 const { Identity } = require('./identity.js');
 const { Losers } = require('./losers.js');
 const { Decoder, encode, encodeRecord } = require('./msgpack.js');
@@ -39,6 +39,7 @@ const LEARN_AGAIN = 10000; // While in use
 const LEARN_WAITING = 1500; // While a LOCK waits, because its silence does not show whether the router is alive
 const LEARN_ISOLATED = 1000; // While the router has no quorum
 const SHUN = 2000; // An owner that was silent is avoided for so long
+const LEVEL_MIN = 7; // The lowest format level that has every feature of this client
 const BATCH = 256; // Requests in a message: more gain nothing
 const BODY = 1 << 20; // Bytes in a message, unless a single request is larger
 const CHARGE = 128; // Bytes of a WITH record, and of the options that a run adds
@@ -82,7 +83,6 @@ class Link {
 class Machine {
   constructor(endpoints, timeout = 5000, user = undefined, cluster = undefined) {
     this.identity = new Identity(cluster);
-    this.level = 0; // The cluster's format level, or 0 before release 0.5
     this.user = user;
     this.timeout = timeout;
     this.links = new Map();
@@ -96,7 +96,7 @@ class Machine {
     this.era = this.lockEra = -1;
     this.use = this.lockUse = new SessionUse();
     this.window = this.batch = 1;
-    this.hasRuns = false; // The servers know the option `after`.
+    this.hasRuns = true; // Requests carry the option `after`. The scenarios that all clients share turn this off.
     this.windowBytes = this.frameMax = 1 << 16;
     this.now = 0; // As the front end said last
     this.lastId = 1; // 1 is the id of WITH
@@ -443,7 +443,6 @@ class Machine {
     request.value = value;
     request.version = version;
     request.meta = meta;
-    request.level = this.level;
     this.onDone(request);
     this.reads.finish(request);
     this.ordering.finish(request);
@@ -772,6 +771,9 @@ class Machine {
     else if (!this.router && this.search.mismatches.size) {
       status = S.CLUSTER_MISMATCH;
       Object.assign(request, { wrongCluster: true, cause: this.search.cause() });
+    } else if (!this.router && this.search.hasCause(CauseKind.TOO_OLD)) {
+      status = S.BADOP;
+      request.cause = this.search.cause();
     } else if ([S.UNAVAILABLE, S.BUSY, S.TRYAGAIN].includes(request.refused)) status = request.refused;
     else if (!this.router) {
       status = S.UNAVAILABLE;
@@ -816,7 +818,16 @@ class Machine {
     this.sends.push(link);
   }
 
+  //  Returns whether it has ended the connection. Such a server would ignore options, and so give wrong results.
+  dropIfTooOld(link, { level = 0 }) {
+    if (level >= LEVEL_MIN) return false;
+    this.closes.push(link);
+    this.drop(link, `the server is too old for this client; ${UPGRADE_ADVICE}`, CauseKind.TOO_OLD);
+    return true;
+  }
+
   checked(link, status, hello) {
+    if (status === S.OK && this.dropIfTooOld(link, hello)) return;
     const why = status === S.OK ? this.identity.mismatch(hello) : `not ready (${NAMES[status]})`;
     if (why) {
       this.closes.push(link);
@@ -856,7 +867,7 @@ class Machine {
     this.question(this.router, 'HELLO', { views: true }, (link, reply) => {
       if (link !== this.router) return;
       this.askedAt = Infinity;
-      if (reply.status !== S.OK) return;
+      if (reply.status !== S.OK || this.dropIfTooOld(link, reply.value)) return;
       this.search.heard();
       this.takeHello(reply.value);
     });
@@ -865,7 +876,6 @@ class Machine {
   //  Takes limits and session from the router's HELLO: each has another one. The second is for locks.
   takeHello(hello) {
     this.identity.learn(hello);
-    this.level = hello.level ?? 0;
     this.clockOffset = hello.clock ? hello.clock - this.now : null;
     this.onConnected(!hello.isolated);
     if (hello.isolated) {
@@ -875,7 +885,6 @@ class Machine {
     [this.window, this.windowBytes] = hello.window;
     this.batch = Math.min(hello.batch, BATCH);
     this.frameMax = hello.frame;
-    this.hasRuns = Boolean(hello.server) && !/^\D*0\.[0-3]\./.test(hello.server);
     const era = hello.era ?? 0;
     const session = Buffer.from(hello.session);
     if (!this.session || era > this.era) {

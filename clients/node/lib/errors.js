@@ -24,7 +24,7 @@ class LockLost extends ZgridError {} // The lock is not held any more: its lease
 class Full extends ZgridError {} // The servers have no memory left for it. The old value stays
 class Refused extends ZgridError {} // A value of the wrong type or size, an operation that the map does not have
 class InvalidCursor extends Refused {} // A cursor is garbled, or belongs to another cluster, map or filter
-class ServerTooOld extends Refused {} // The call needs a newer release on the servers
+class ServerTooOld extends Refused {} // The servers do not support this client or request
 class LeaseLost extends ZgridError {} // A transaction acknowledged a job whose lease had ended. Nothing was changed
 class CodecError extends ZgridError {} // The codec cannot store a value, or cannot read what is stored
 class TableTooLarge extends ZgridError {} // A followed table has stopped at its size limit
@@ -49,11 +49,13 @@ const KINDS = new Map([[S.EXISTS, Conflict], [S.MISMATCH, Conflict], [S.NOSUCHLO
   [S.PARTIAL, Unavailable], [S.MAYBE, Maybe], [S.MOVED, Unavailable], [S.TRYAGAIN, Unavailable], [S.BUSY, Unavailable],
   [S.UNAVAILABLE, Unavailable], [S.TIMEOUT, Timeout], [S.SESSION_EXPIRED, Unavailable],
   [S.CLUSTER_MISMATCH, Unavailable], [S.NOMEM, Full], [S.LOCKED, Locked], [S.CURSOR_EXPIRED, CursorExpired],
-  [S.REPLACED, Replaced]]);
+  [S.REPLACED, Replaced], [S.BADOP, ServerTooOld]]);
+
+const UPGRADE_ADVICE = 'upgrade all members, then run `zgrid upgrade finish`';
 
 const TEXTS = new Map([[S.MAYBE, 'no reply; the request may have been executed'],
   [S.TIMEOUT, 'timed out; nothing was changed'], [S.UNAVAILABLE, 'no member can serve the request'],
-  [S.PARTIAL, 'some partitions did not reply'],
+  [S.PARTIAL, 'some partitions did not reply'], [S.BADOP, `the server does not support this request; ${UPGRADE_ADVICE}`],
   [S.BUSY, 'the cluster is busy'], [S.MISMATCH, 'the entry has changed'], [S.EXISTS, 'the key exists'],
   [S.NOTFOUND, 'no such key'], [S.LOCKED, 'the lock is already held'],
   [S.NOSUCHLOCK, 'the lock is no longer held'], [S.FENCED, 'the lock was lost, or a later holder has already used the key'],
@@ -69,8 +71,8 @@ function errorOf(status, what, meta) {
 }
 
 module.exports = { Closed, ClusterMismatch, CodecError, Conflict, CursorExpired, Fenced, Full, InvalidCursor, LeaseLost,
-  LockLost, Locked, Maybe, NAMES, NameTaken, Refused, Replaced, S, ServerTooOld, TableTooLarge, Timeout, Unavailable, ZgridError,
-  errorOf };
+  LockLost, Locked, Maybe, NAMES, NameTaken, Refused, Replaced, S, ServerTooOld, TableTooLarge, Timeout, Unavailable,
+  UPGRADE_ADVICE, ZgridError, errorOf };
 
 //  Bundlers and minifiers rename classes, but programs compare the names of errors.
 for (const [name, Kind] of Object.entries(module.exports))

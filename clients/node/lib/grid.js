@@ -90,10 +90,6 @@ class Grid {
     return [...this.background, ...this.renewals, ...this.leases.values()].reduce((least, { lease }) => Math.min(least, lease), Infinity);
   }
 
-  get level() {
-    return this.sockets.machine.level;
-  }
-
   //  The callback runs later, because the state machine is running now.
   #setState(state) {
     if (this.#state === state || this.#state === 'closed') return;
@@ -478,7 +474,6 @@ class GridMap {
   async add(key, amount = 1, options = undefined) {
     if (typeof amount === 'object') throw new TypeError('the amount must be a number; options come third');
     const [op, given] = this.incrementOf(amount, this.check(options, UNUSED_BY_STORE, 'initial', 'initialTtl', 'ttl', 'keepTtl', 'fence'));
-    if (given.newttl && !(given.fence instanceof Fence)) given.must = ['newttl']; // A transaction never ignores an option.
     const { value } = check(await this.change(op, key, amount, given));
     return op === 'INCR' ? value : Number(value);
   }

@@ -53,10 +53,8 @@ class Load {
     return check(await this.#map.run(new Request(['GET', this.#map.name, this.#key, null, options], slotOf(this.#key))), S.NOTFOUND);
   }
 
-  //  A server older than release 0.4 gives no ticket, and so cannot detect a delete.
   async #store(data, ticket, times) {
-    const condition = ticket ? { load: true, ifversion: ticket } : { nx: true };
-    const reply = await this.#map.write('PUT', this.#key, data, { ...times, ...condition });
+    const reply = await this.#map.write('PUT', this.#key, data, { ...times, load: true, ifversion: ticket });
     if (check(reply, S.EXISTS, S.MISMATCH).status === S.OK) return data;
     const { status, value } = await this.#read();
     this.overtaken = status !== S.OK;

@@ -4,7 +4,7 @@
 
 const { Buffer } = require('./builtins.js').buffer;
 const { StringDecoder } = require('./builtins.js').stringDecoder;
-const { LEVEL_0_5, NEEDS_0_4, bytesOf, check, milliseconds } = require('./calls.js');
+const { bytesOf, check, milliseconds } = require('./calls.js');
 const { copyOf, encodeWith, wordOf } = require('./codecs.js');
 const { Closed, Maybe, S, Timeout } = require('./errors.js');
 const { Job } = require('./jobs.js');
@@ -65,7 +65,7 @@ class Queue {
     this.#key = copyOf(bytesOf(key));
     this.#lease = lease;
     this.#renews = renew;
-    this.#limit = maxAttempts && { attempts: maxAttempts, ...NEEDS_0_4 };
+    this.#limit = maxAttempts && { attempts: maxAttempts };
   }
 
   static locate(queue) {
@@ -82,7 +82,7 @@ class Queue {
 
   async #push(values, delay) {
     const elements = values.map((value) => wordOf(encodeWith(this.#map.codec, value)));
-    const options = delay ? { queue: true, ...delay, ...NEEDS_0_4 } : { queue: true };
+    const options = { queue: true, ...delay };
     return check(await this.#map.write('UPDATE', this.#key, ['RPUSH', ...elements], options)).value;
   }
 
@@ -208,13 +208,8 @@ class Queue {
     return this.#map.grid.channel.run(request);
   }
 
-  //  A reason that the program has not asked for must not make a release fail on an older server.
-  #ifSupported(reason) {
-    return this.#map.grid.level >= LEVEL_0_5 ? reason : undefined;
-  }
-
   #giveBack(receipt, reason) {
-    const request = this.#request('ACK', WRITE, withReason(receipt, this.#ifSupported(reason)), { release: true });
+    const request = this.#request('ACK', WRITE, withReason(receipt, reason), { release: true });
     return this.#map.run(Object.assign(request, { givesBack: true }));
   }
 
@@ -275,10 +270,10 @@ class Queue {
 
   //  As the handler of a rejected promise, `job.release` gets the error in place of options.
   async release(receipt, options, source) {
-    const given = options instanceof Error ? { reason: this.#ifSupported(options) }
+    const given = options instanceof Error ? { reason: options }
       : only(unlessCallback(options, source), 'delay', 'reason');
     const delay = delayOf(given.delay ?? 0);
-    return this.#settle(receipt, delay ? { release: true, ...delay, ...NEEDS_0_4 } : { release: true }, given.reason);
+    return this.#settle(receipt, { release: true, ...delay }, given.reason);
   }
 
   async close() {

@@ -54,7 +54,6 @@ class Request {
     this.batch = null;
     this.pendingKey = null; // Where PendingReads counts this read
     this.silence = kind === POLLS ? record[4]?.wait ?? 0 : 0; // Milliseconds for which the server may hold it
-    this.level = 0; // The cluster's format level when it finished
     this.wrongCluster = false; // It failed because only another cluster was reachable.
   }
 

@@ -59,8 +59,8 @@ class Retry {
     const machine = [this.#grid.sockets.machine, this.#grid.channel.machine].find((one) => one && !one.router && one.search.causes.size);
     if (!machine) return undefined;
     const { search } = machine;
-    if ([...search.causes.values()].some(({ kind }) => kind === CauseKind.LOGIN_REFUSED))
-      return errorOf(S.DENIED, 'login', { error: search.cause() });
+    if (search.hasCause(CauseKind.LOGIN_REFUSED)) return errorOf(S.DENIED, 'login', { error: search.cause() });
+    if (search.hasCause(CauseKind.TOO_OLD)) return errorOf(S.BADOP, 'HELLO', { error: search.cause() });
     const fault = new Unavailable(search.cause(), S.UNAVAILABLE);
     if ([...search.causes.keys()].some((endpoint) => machine.links.get(endpoint)?.obstructed)) obstacles.add(fault);
     return fault;

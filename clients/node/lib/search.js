@@ -11,6 +11,7 @@ const { CauseKind } = require('./wire.js');
 
 const PAUSE = 250; // For an answer; doubled with each cycle, up to eight times
 const GROUP = 3;
+const REJECTIONS = [CauseKind.LOGIN_REFUSED, CauseKind.TOO_OLD];
 const RENEWAL_WAIT = 1000; // An unanswered renewal starts a search after this long.
 const LINGER = 10000; // Connections to candidates outlast a search that has found nobody by this long.
 
@@ -105,7 +106,7 @@ class Search {
       this.causes.set(link.endpoint, { text: status === S.TRYAGAIN ? 'not ready' : NAMES[status], kind: CauseKind.OTHER });
       return;
     }
-    if (!this.active) return;
+    if (!this.active || this.machine.dropIfTooOld(link, hello)) return;
     this.asked.add(link); // An earlier search may have asked it
     if (!this.cluster) this.take({ link, hello }, false);
     else if (hello.cluster === this.cluster) {
@@ -173,10 +174,14 @@ class Search {
     this.mismatches.delete(endpoint);
   }
 
-  //  Waiting is useless if no server knows the user, or if the URL has pointed to the wrong cluster from the start.
+  //  Waiting is useless if every server rejects the user or is too old, or if the URL has pointed to the wrong cluster from the start.
   denied() {
     return !this.machine.router && this.configured.every((end) =>
-      this.causes.get(end)?.kind === CauseKind.LOGIN_REFUSED || (!this.cluster && this.mismatches.has(end)));
+      REJECTIONS.includes(this.causes.get(end)?.kind) || (!this.cluster && this.mismatches.has(end)));
+  }
+
+  hasCause(wanted) {
+    return this.causes.values().some(({ kind }) => kind === wanted);
   }
 
   //  Why there is no router.

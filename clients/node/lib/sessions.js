@@ -8,7 +8,7 @@ class SessionUse {
 
   constructor(session = null, hello = {}) {
     this.session = session;
-    this.canEnd = Boolean(hello.bye);
+    this.canEnd = session !== null;
     this.#partitions = Math.min(hello.partitions ?? 1, 1 << 14);
     this.#written = new Uint8Array(this.#partitions);
   }

@@ -3,22 +3,20 @@
 'use strict';
 
 const { Background } = require('./background.js');
-const { bytesOf, check, needsRelease07, randomId } = require('./calls.js');
+const { bytesOf, check, randomId } = require('./calls.js');
 const { copyOf } = require('./codecs.js');
 const { TableCommit } = require('./contents.js');
 const { CursorExpired, S, TableTooLarge, Unavailable, ZgridError } = require('./errors.js');
 const { only } = require('./options.js');
-const { Request } = require('./request.js');
 const { FINAL, classOf } = require('./retry.js');
 const { StagedMap } = require('./staged.js');
-const { RETRY_PAUSE, TimeSlice, sleep } = require('./timing.js');
+const { TimeSlice } = require('./timing.js');
 const { StagedView } = require('./views.js');
 const { changesRequest, releaseCursor } = require('./watch.js');
 
 const CONFIRM_EVERY = 1500; // Milliseconds after which the table asks for proof that it is still current
 const STALE_AFTER = 4900; // Milliseconds for which that proof counts
 const PROOF_AGE = 1900; // A router notices a silent partition only after this long, unless the request has no wait.
-const BUSY_REPLIES = 3; // After this many replies with changes, the table stops hoping for an empty one.
 const CHANGE_BYTES = 64; // The approximate size of a change that waits for onCommit, without its key and value
 const CAUGHT_UP = 'caught up'; // What `sync` waits for
 
@@ -42,8 +40,6 @@ class FollowedTable extends StagedView {
   /** @type {{ id: number, first: number, sentAt: number } | undefined} The requests that together serve some of those calls. */
   #round;
   #interrupted; // The last request that `sync` has abandoned
-  #busyReplies = 0;
-  #probe;
 
   constructor(map, options) {
     const { prefix, rows, maxEntries = 1e6, maxBytes = 2 ** 30, ...callbacks } = only(options,
@@ -127,7 +123,6 @@ class FollowedTable extends StagedView {
 
   //  Returns the milliseconds until the next attempt.
   #handle(fault) {
-    this.#cancelProbe();
     //  Additions can arrive before earlier removals in other partitions, so only a snapshot proves an excess.
     if (fault instanceof TableTooLarge && !this.#commit.isSnapshot) {
       this.#release();
@@ -157,42 +152,15 @@ class FollowedTable extends StagedView {
     const [cursor, changes, { snapshot, more, reachable, ends }] = check(request).value;
     const provenAt = wait ? Math.min(sentAt, performance.now() - PROOF_AGE) : round?.sentAt ?? sentAt;
     this.#cursor = cursor;
-    if (this.#hasRows && !ends) {
-      this.#release();
-      throw needsRelease07('following rows', 'the server has ignored that option');
-    }
     if (opening) this.#begin(true);
-    //  An older server does not say where commits end, so each of its replies counts as one.
-    await new TimeSlice().run(this.#apply(changes, ends ?? (snapshot ? [] : [changes.length])));
+    await new TimeSlice().run(this.#apply(changes, ends));
     if (snapshot || more || opening || background.stoppedBy) return;
     //  Either proves that all partitions have answered.
     if (reachable || !changes.length) {
       if (round) this.#syncedRequest = round.first;
-      this.#confirm(provenAt);
+      background.confirm(provenAt + STALE_AFTER);
       background.notify(CAUGHT_UP);
-    } else if (!wait && ++this.#busyReplies >= BUSY_REPLIES && !this.#probe) this.#probePartitions(sentAt);
-  }
-
-  //  Servers before release 0.6 never send `reachable`, and a busy map may never give an empty reply. SIZE also succeeds only
-  //  if all partitions answer.
-  async #probePartitions(caughtUpAt) {
-    const probe = this.#probe = new Request(['SIZE', this.#map.name]).skipOrdering();
-    probe.setTimeout(CONFIRM_EVERY);
-    await this.#map.grid.run(probe).catch(() => {}); // The client is closing, which also closes this table.
-    if (probe.status !== S.OK) await sleep(RETRY_PAUSE);
-    if (this.#probe !== probe) return;
-    this.#probe = undefined;
-    if (probe.status === S.OK) this.#confirm(caughtUpAt);
-  }
-
-  #cancelProbe() {
-    if (this.#probe) this.#map.grid.sockets.abandon(this.#probe);
-    this.#probe = undefined;
-  }
-
-  #confirm(provenAt) {
-    this.#busyReplies = 0;
-    this.#background.confirm(provenAt + STALE_AFTER);
+    }
   }
 
   #begin(isSnapshot) {
@@ -234,7 +202,6 @@ class FollowedTable extends StagedView {
   }
 
   #release() {
-    this.#cancelProbe();
     this.#map.grid.sockets.abandon(this.#request);
     if (this.#cursor !== undefined) releaseCursor(this.#map, this.#cursor);
     this.#cursor = undefined;

@@ -15,9 +15,9 @@ function changesRequest(map, key, cursor, options) {
   return new Request(['CHANGES', map.name, key, cursor, options], POLL_SLOT, POLLS);
 }
 
-//  Otherwise the server would report the watch as hung. A server of release 0.3 returns a change instead.
+//  Otherwise the server would report the watch as hung.
 function releaseCursor(map, cursor) {
-  map.grid.run(changesRequest(map, null, cursor, { release: true, count: 1 })).catch(() => {});
+  map.grid.run(changesRequest(map, null, cursor, { release: true })).catch(() => {});
 }
 
 //  The program has not named the key of a change, so the error has to.

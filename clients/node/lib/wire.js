@@ -44,7 +44,7 @@ function frame(parts) {
 const REFUSED = 'unknown user or wrong password; use the secret from a key file';
 
 //  The connection failures that the client treats differently. Their texts must decide nothing, because they can quote the peer.
-const CauseKind = Object.freeze({ OTHER: 0, LOGIN_REFUSED: 1, WRONG_CLUSTER: 2 });
+const CauseKind = Object.freeze({ OTHER: 0, LOGIN_REFUSED: 1, WRONG_CLUSTER: 2, TOO_OLD: 3 });
 
 //  The other end does not speak this protocol; the connection must end.
 class Broken extends Error {

@@ -115,7 +115,7 @@ class Player {
       return;
     }
     this.machine ??= Object.assign(new Machine(this.servers), {
-      lastId: 1 + this.now,
+      lastId: 1 + this.now, hasRuns: this.pipelines,
       onInvalidate: (what) => this.near.invalidated(what), onDone: (request) => this.near.done(request),
       onConnected: (connected) => Object.assign(this, { connected }) });
     const { machine } = this;
@@ -173,8 +173,8 @@ class Player {
   }
 }
 
-function play(scenario, scenarios, start) {
-  const player = Object.assign(new Player(), { now: start });
+function play(scenario, scenarios, start, pipelines = false) {
+  const player = Object.assign(new Player(), { now: start, pipelines });
   const before = scenario.after ? scenarios.find((one) => one.name === scenario.after).steps : [];
   for (const [number, step] of [...before, ...scenario.steps].entries()) {
     try {
@@ -280,18 +280,6 @@ async function transaction({ name, function: actions, exchanges, result, fence }
   assert.deepEqual([found, left], [result, []], `${name}: ${found}`);
 }
 
-async function oldServer() {
-  const grid = new Grid('zgrid://unused/?codec=text');
-  const unsupported = { status: S.MALFORMED, meta: { error: 'the required option delay is not supported by this server' } };
-  grid.sockets.run = async (request) => Object.assign(request,
-    request.record[4]?.must ? unsupported : { status: request.record[0] === 'JOBS' ? S.BADOP : S.OK });
-  const jobs = grid.queue('q', { maxAttempts: 2 });
-  const calls = [jobs.take(), jobs.stats(), jobs.pushAfter(1, 'x'), jobs.release('a1', { delay: 1 }),
-    grid.transact((tx) => tx.queue(jobs).push('x')), grid.map('m', { ttl: 1 }).list('l').push('x')];
-  await Promise.all(calls.map((call) => assert.rejects(call, { name: 'ServerTooOld', message: /release 0\.4/ })));
-  await Promise.all([jobs.push('x'), jobs.release('a1'), grid.map('m').list('l').push('x')]);
-}
-
 //  A server that ends an open connection can send any text, including the client's own message for a refused login.
 function refusedLogin() {
   const text = 'unknown user or wrong password; use the secret from a key file';
@@ -326,9 +314,9 @@ const tests = [...cases.slots.map(([key, slot]) => () => assert.equal(slotOf(Buf
   ...[...cases.errors, ...cases.feature_errors].map((one) => () => error(...one)),
   ...[...cases.scenarios, ...cases.feature_scenarios, ...cases.queue_scenarios]
     .flatMap((one) => STARTS.map((start) => () => play(one, cases.scenarios, start))),
-  ...cases.pipeline_scenarios.map((one) => () => play(one, cases.pipeline_scenarios, 0)),
+  ...cases.pipeline_scenarios.map((one) => () => play(one, cases.pipeline_scenarios, 0, true)),
   ...[...cases.cursors, ...cases.collection_cursors].map((one) => () => cursors(one)),
-  ...[...cases.transactions, ...cases.queue_transactions].map((one) => () => transaction(one)), near, oldServer,
+  ...[...cases.transactions, ...cases.queue_transactions].map((one) => () => transaction(one)), near,
   departedMembers, refusedLogin, largeTokens, longTimers];
 let failed = 0;
 for (const test of tests) {

@@ -201,9 +201,9 @@ const checks = {
     same(await later, 'fresh');
   },
 
-  async olderPrograms(grid) {
+  async surplusArguments(grid) {
     const settings = { codec: 'json', timeout: 30, ttl: 100 };
-    const users = grid.map('older', settings);
+    const users = grid.map('surplus', settings);
     const lock = await users.lock('ann', { map: 'ignored' });
     const options = { ...settings, fence: lock.token };
     await users.setMany({ ann: 1, bob: 2, eve: 3 }, { fence: undefined });
@@ -217,7 +217,7 @@ const checks = {
     const stale = { fence: lock.token };
     same(stale, { fence: undefined });
     for (const call of [users.set('ann', 1, stale), users.delete('ann', stale), grid.transact(() => {}, stale),
-      grid.request('DEL', { map: 'older', key: 'ann', ...stale })]) await rejects(call, 'LockLost');
+      grid.request('DEL', { map: 'surplus', key: 'ann', ...stale })]) await rejects(call, 'LockLost');
     assert.ok(await users.set('ann', 1, { ttl: 5 }));
   },
 

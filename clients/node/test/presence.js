@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 import assert from 'node:assert/strict';
 import * as zgrid from '../index.js';
-import { failure } from '../lib/calls.js';
 import { S } from '../lib/errors.js';
 import { Server, connect, rejects, runChecks, same, server, times, waitFor } from './harness.js';
 
@@ -68,7 +67,6 @@ const checks = {
     assert.throws(() => map.follow('prefix'), TypeError);
     assert.throws(() => map.follow({ maxBytes: 0 }), RangeError);
     same(await map.size(), 0);
-    assert.match(failure({ record: ['KEEP', 'm', 'k'], status: S.BADOP }).message, /release 0\.6/);
   },
 
   async rejectedValues() {

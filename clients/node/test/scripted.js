@@ -208,20 +208,14 @@ const checks = {
     same(done, ['first', 'second']);
   },
 
-  async olderServers(grid) {
-    const { script, commits, table } = follow(grid, { rows: false });
-    await script.changes([put('a', 1)], { snapshot: true });
-    await script.changes([put('b', 1)]);
-    await script.changes([put('a', 2), remove('a'), put('a', 3)]);
-    same(commits, [['put a 1', 'put b 1'], ['put a 2', 'delete a', 'put a 3']]);
-    await table.close();
+  async unsupportedRequests(grid) {
+    const script = new Script(grid);
     const map = grid.map('m');
-    for (const [start, op, ...reply] of [[() => map.follow({ rows: true }), 'CHANGES', S.OK, ['cursor', [], {}]],
-      [() => map.follow({ rows: true }), 'CHANGES', S.BADOP], [() => map.own('k'), 'OWN', S.BADOP],
-      [() => map.keep('k', 1, { ifFree: true }), 'KEEP', S.MALFORMED, null, { meta: { error: 'option nx is not allowed' } }]]) {
+    for (const [start, op] of [[() => map.follow({ rows: true }), 'CHANGES'], [() => map.own('k'), 'OWN'],
+      [() => map.keep('k', 1, { ifFree: true }), 'KEEP']]) {
       const work = start();
-      const failed = rejects(work.waitUp?.() ?? work.waitSynced(), 'ServerTooOld', /release 0\.7.*zgrid upgrade finish/);
-      (await script.next(op)).answer(...reply);
+      const failed = rejects(work.waitUp?.() ?? work.waitSynced(), 'ServerTooOld', /zgrid upgrade finish/);
+      (await script.next(op)).answer(S.BADOP);
       await failed;
       await work.close();
     }

@@ -20,7 +20,7 @@ from delete_many_with_prefix import DeleteManyWithPrefixTests  # noqa: E402
 from has import HasTests  # noqa: E402
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from zgrid.cachelib import ZgridCache, flask_cache  # noqa: E402
+from zgrid.cachelib import ZgridCache  # noqa: E402
 
 
 class ZgridTests(CommonTests, ClearTests, DeleteManyWithPrefixTests, HasTests):
@@ -30,7 +30,7 @@ class ZgridTests(CommonTests, ClearTests, DeleteManyWithPrefixTests, HasTests):
         return cache
 
     def test_times(self):
-        cache = flask_cache(None, {}, [], {"map": "cachelib times", "default_timeout": 100})
+        cache = ZgridCache(map="cachelib times", default_timeout=100)
         cache.set("a", 1)
         cache.inc("b")
         cache.set("c", 1, timeout=0)

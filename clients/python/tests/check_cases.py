@@ -217,10 +217,11 @@ def reused_storage_address(start):
     for step in start["steps"]:
         player.step(step, start["name"])
     player.machine.identity.name = "orders"
+    hello = {"cluster": "c2", "cluster_name": "staging", "level": 7}
     with unittest.TestCase().assertLogs("zgrid"):
         for step in ({"close": storage}, {"ask": "a", "record": ["GET", "m", "k"]}, {"expect": {"connect": [storage]}},
                      {"open": storage}, {"expect": {"send": [[storage, ["$probe", "HELLO"]]]}},
-                     {"reply": storage, "records": [["$probe", 0, {"cluster": "c2", "cluster_name": "staging"}, 0, None]]},
+                     {"reply": storage, "records": [["$probe", 0, hello, 0, None]]},
                      {"expect": {"close": [storage], "send": [["tcp://a:3320", ["$a", "GET", "m", "k"]]]}}):
             player.step(step, "a reused storage address")
 
@@ -228,7 +229,7 @@ def reused_storage_address(start):
 def renamed_cluster():
     identity = Identity()
     for cluster, name in ("c1", "orders"), ("c1", "sales"), ("c2", "sales"):
-        identity.verify({"cluster": cluster, "cluster_name": name})
+        identity.verify({"level": 7, "cluster": cluster, "cluster_name": name})
         identity.learn({"cluster": cluster, "cluster_name": name})
     assert identity.name == "sales"
 
@@ -270,16 +271,6 @@ def tls_causes() -> None:
     stopped = ssl.SSLError(ssl.SSL_ERROR_SSL, "any wording")
     stopped.reason = "UNEXPECTED_EOF_WHILE_READING"
     assert describe(stopped) == _wire.Cause("any wording")
-
-
-def older_refusals() -> None:
-    """Only the member's own text counts, although the error message also quotes the key."""
-    for text, wanted in (("KEEP cannot use the option nx", _plans.OlderRefusal.NO_KEEP_NX_IN_0_6),
-                         ("the required option delay is not supported by this server", _plans.OlderRefusal.NO_DELAY_IN_0_3),
-                         ("the value is missing", None)):
-        request = _core.Request(("KEEP", "m", b"option nx"))
-        request.reply = 1, zgrid.errors.MALFORMED, None, 0, {"error": text}
-        assert _plans.older_refusal(request) is wanted, text
 
 
 def streams(case):
@@ -396,7 +387,7 @@ def random_rejections(start, seed):
         player.step(step, start["name"])
     machine = player.machine
     machine.runs, machine.timeout, machine.window = _ordering.Runs(machine.open), 600, dice.choice((5, 8192))
-    machine.runs.supported, done, cancelled = True, set(), set()
+    done, cancelled = set(), set()
     machine.learn_soon = machine.search.refused = machine._look = lambda: setattr(machine, "look_at", _core.NEVER)
     while asked < 600 or not machine.is_idle():
         assert player.now < 60, "seed %d: requests are stuck" % seed
@@ -443,7 +434,7 @@ def main():
     tests += [(lambda case=case: transactions(case)) for case in cases["transactions"] + cases["queue_transactions"]]
     tests += [near, departed_members] + [(lambda seed=seed: random_rejections(cases["scenarios"][0], seed)) for seed in range(30)]
     tests += [renamed_cluster, lambda: reused_storage_address(cases["scenarios"][0])]
-    tests += [peer_text_decides_nothing, refused_login, subscriber_causes, tls_causes, older_refusals]
+    tests += [peer_text_decides_nothing, refused_login, subscriber_causes, tls_causes]
     failed = 0
     for test in tests:
         try:

@@ -37,20 +37,19 @@ def django_cache(location, **options):
 
 class Flask(unittest.TestCase):
     def test_views_and_memoize(self):
-        for backend in "zgrid.flask.ZgridCache", "zgrid.cachelib.flask_cache":
-            app, cache = flask_cache(CACHE_TYPE=backend, CACHE_DEFAULT_TIMEOUT=timedelta(minutes=5))
-            calls = []
+        app, cache = flask_cache(CACHE_DEFAULT_TIMEOUT=timedelta(minutes=5))
+        calls = []
 
-            @cache.memoize()
-            def price(item):
-                calls.append(item)
-                return len(calls)
-            app.add_url_rule("/", "index", cache.cached(timeout=timedelta(minutes=1))(lambda: str(price("tea"))))
-            with app.app_context():
-                cache.clear()
-                self.assertEqual([app.test_client().get("/").text, price("tea")], ["1", 1])
-                cache.delete_memoized(price)
-                self.assertEqual([app.test_client().get("/").text, price("tea")], ["1", 2])
+        @cache.memoize()
+        def price(item):
+            calls.append(item)
+            return len(calls)
+        app.add_url_rule("/", "index", cache.cached(timeout=timedelta(minutes=1))(lambda: str(price("tea"))))
+        with app.app_context():
+            cache.clear()
+            self.assertEqual([app.test_client().get("/").text, price("tea")], ["1", 1])
+            cache.delete_memoized(price)
+            self.assertEqual([app.test_client().get("/").text, price("tea")], ["1", 2])
 
     def test_prefixes_keep_applications_apart(self):
         one, other = (flask_cache(CACHE_KEY_PREFIX=prefix)[1] for prefix in ("[ab]*", "a:"))

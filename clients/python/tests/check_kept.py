@@ -1,6 +1,6 @@
 """check_kept: kept entries and followed tables, in both front ends.
 
-Usage: check_kept.py ZGRIDD [ZGRIDD_OF_RELEASE_0_5]. Each check gets its own server.
+Usage: check_kept.py ZGRIDD. Each check gets its own server.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -234,16 +234,6 @@ class Asyncio(ServerCase):
             await closed.wait()
         asyncio.run(asyncio.wait_for(main(), 3 * PATIENCE))
         self.assertEqual(len(self.grid.map("services")), 0)
-
-
-@unittest.skipUnless(len(sys.argv) > 2, "needs a server of release 0.5")
-class OldServer(ServerCase):
-    program = sys.argv[-1]
-
-    def test_keep_names_the_release_and_follow_works(self) -> None:
-        services = self.grid.map("services")
-        self.assertRaisesRegex(zgrid.ServerTooOld, "release 0.6", services.keep("a", 1, on_error=id).wait_up, PATIENCE)
-        self.assertTrue(services.follow().wait_synced(PATIENCE))
 
 
 if __name__ == "__main__":

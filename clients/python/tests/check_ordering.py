@@ -72,7 +72,7 @@ class Batches(unittest.TestCase):
     def setUp(self) -> None:
         self.sent: List[Request] = []
         self.machine = Machine([])
-        self.machine._place, self.machine.identity.level = self.sent.append, 5
+        self.machine._place = self.sent.append
         self.commit()
 
     def commit(self, *writes: Any, conditions: Any = (), fence: Any = None) -> Request:

@@ -1,6 +1,6 @@
 """check_service: production queues, typed collections, and the situations in clients/cases.json, in both front ends.
 
-Usage: check_service.py ZGRIDD [ZGRIDD_OF_RELEASE_0_3]. Each check gets its own server.
+Usage: check_service.py ZGRIDD. Each check gets its own server.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -411,24 +411,6 @@ class Asyncio(ServerCase, unittest.IsolatedAsyncioTestCase):
                 finally:
                     os._exit(status)
             self.assertEqual((os.waitpid(child, 0)[1], (await self.aio.leader("e")).token), (0, leader.token))
-
-
-@unittest.skipUnless(sys.argv[2:], "release 0.3 has not been built")
-class OldServer(ServerCase):
-    program = sys.argv[-1]
-
-    def test_only_new_options_fail(self) -> None:
-        grid, jobs = self.grid, self.grid.queue("jobs")
-        jobs.push(1, 2)
-        job = jobs.take()
-        for call in (jobs.stats, lambda: jobs.push(1, delay=1), grid.queue("jobs", max_attempts=1).take,
-                     lambda: job.release(delay=1), lambda: grid.transact(lambda tx: tx.ack(job)),
-                     lambda: grid.commit(put=[("m", "k", 1)], fence=1), lambda: grid.map("m", ttl=9).set("k").add(1)):
-            self.assertRaisesRegex(zgrid.ServerTooOld, "release 0.4", call)
-        data = grid.map("m")
-        changes = data.watch()
-        self.assertEqual((job.ack(), len(jobs), data.get_or_load("k", lambda: 5), next(changes).value, data.set("s").add(1)),
-                         (True, 1, 5, 5, 1))
 
 
 if __name__ == "__main__":

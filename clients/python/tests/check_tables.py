@@ -1,6 +1,6 @@
 """check_tables: whole commits, sync, rows, owned tables and claims, in both front ends.
 
-Usage: check_tables.py ZGRIDD [ZGRIDD_OF_RELEASE_0_6]. tests/system/check_client_tables.py tests what all clients share.
+Usage: check_tables.py ZGRIDD. tests/system/check_client_tables.py tests what all clients share.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -422,33 +422,6 @@ class Asyncio(ServerCase):
             self.assertGreater(min(len(encoded_at), len(called_at)), 1)
         with mock.patch("zgrid._bulk.TURN", 0.0001):
             run(main())
-
-
-@unittest.skipUnless(len(sys.argv) > 2, "needs a server of release 0.6")
-class OldServer(ServerCase):
-    program = sys.argv[-1]
-
-    def test_new_calls_name_the_release(self) -> None:
-        index = self.grid.map("index")
-        for call in (index.own("a", on_error=id).wait_up, index.keep("a", 1, if_free=True, on_error=id).wait_up,
-                     index.follow(rows=True, on_error=id).sync, lambda timeout: index.claim(["a"], 1, timeout=timeout)):
-            self.assertRaisesRegex(zgrid.ServerTooOld, "release 0.7", call, PATIENCE)
-        self.assertEqual(len(index), 0)
-
-    def test_entries_reads_versions_key_by_key(self) -> None:
-        users = self.grid.map("users", codec="text")
-        users.update(ann="1", bob="2")
-        users.hash("all").set("ann", "3")
-        entries = dict(users.entries("a*"))
-        self.assertEqual(entries, {"ann": users.entry("ann"), "all": (None, self.grid.request("EXISTS", "users", "all").version)})
-        self.assertGreater(entries["all"].version, 0)
-
-    def test_a_plain_table_and_sync_work(self) -> None:
-        index = self.grid.map("index")
-        with index.keep("a", 0) as me, index.follow() as table:
-            self.assertTrue(me.wait_up(PATIENCE))
-            for number in range(50):
-                self.assertEqual((me.set(number), table.sync(PATIENCE), table["a"]), (True, True, number))
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 """check_workers: fences, collections in transactions, fairness, job renewal, dead letters, deadlines and cluster names.
 
-Usage: check_workers.py ZGRIDD [ZGRIDD_OF_RELEASE_0_4]. Each check gets its own server.
+Usage: check_workers.py ZGRIDD. Each check gets its own server.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -379,30 +379,6 @@ class Asyncio(ServerCase, unittest.IsolatedAsyncioTestCase):
                 for call in partial(grid.queue("jobs").take, deadline=0.2), grid.lock("l", deadline=0.2).acquire:
                     with self.assertRaises(zgrid.Timeout):
                         await call()
-
-
-@unittest.skipUnless(sys.argv[2:], "release 0.4 has not been built")
-class OldServer(ServerCase):
-    program = sys.argv[-1]
-
-    def test_only_new_calls_fail(self) -> None:
-        grid, jobs = self.grid, self.grid.queue("jobs", max_attempts=1, renew=True)
-        grid.queue("jobs", codec="text").push("{", "1")
-        with self.assertRaises(KeyError), grid.lock("l", lease=600) as lock, jobs.take() as job:
-            for call in (jobs.requeue_dead, partial(job.release, reason="x"), partial(grid.commit, fence=lock.fence),
-                         partial(grid.map("m").get, "k", fence=lock.fence), partial(grid.map("m").set, "k", 1, fence=lock.fence),
-                         partial(grid.transact, lambda tx: tx.map("m").add("k")),
-                         partial(grid.transact, lambda tx: tx.map("m").list("k").append(1)),
-                         partial(grid.transact, lambda tx: tx.map("m").list("k").pop())):
-                self.assertRaisesRegex(zgrid.ServerTooOld, "release 0.5.*zgrid upgrade finish", call)
-            raise KeyError
-        self.assertEqual((jobs.stats(), len(grid.map("m"))), ((0, 0, 0, 2), 0))
-        self.assertRaises(zgrid.ClusterMismatch, zgrid.connect, self.url, cluster="orders", timeout=PATIENCE)
-
-    def test_collections_can_be_read_in_a_transaction(self) -> None:
-        self.grid.map("m").list("l").append(1)
-        self.grid.transact(lambda tx: tx.map("m").set("n", len(tx.map("m").list("l"))))
-        self.assertEqual(self.grid.map("m")["n"], 1)
 
 
 if __name__ == "__main__":

@@ -73,9 +73,7 @@ class Attempt:
         writes = [write for write in self.writes.get(name, ()) if "delay" not in options_of(write)]
         if not writes and read[0] != "UPDATE":
             return Request(read, slot_of(name[1]))
-        request = Request(("PREVIEW", *name, ([], numbered([*writes, read]))), slot_of(name[1]))
-        request.new_in_0_5 = self.deadline.runtime.identity
-        return request
+        return Request(("PREVIEW", *name, ([], numbered([*writes, read]))), slot_of(name[1]))
 
     async def _fetch(self, *requests: Request) -> None:
         await self._run((list(requests), len))
@@ -140,7 +138,7 @@ class Attempt:
             request = self._request(record)
             await self._fetch(request)
         elif record[3][0] in POPS:
-            request = await self._pop(_buffered(record))
+            request = await self._pop(record)
         else:
             self.buffer(plan)
             request.reply = 0, E.OK, None, 0, None
@@ -174,7 +172,7 @@ class Attempt:
         """Adds the write of a single-key plan to the commit."""
         self._check_open()
         record = plan[0][0].record
-        self.writes.setdefault((record[1], record[2]), []).append(_buffered(record))
+        self.writes.setdefault((record[1], record[2]), []).append(record)
 
     def _replace(self, name: Name, record: Record) -> None:
         """Drops the earlier writes that have no effect any more. Computed ones stay, because they can fail or set a TTL."""
@@ -227,7 +225,7 @@ class Attempt:
             return True
         conditions = [(*name, version) for name, version in self.versions.items()]
         options = {"ticket": self.ticket} if self.ticket else {}
-        plan = commit_plan(self.deadline.runtime.identity, conditions, writes, fence, **options)
+        plan = commit_plan(conditions, writes, fence, **options)
         if writes and self.acks:  # Like any ACK, it is retried through a slow failover.
             plan[0][0].timeout = max(self.deadline.per_request, min(self.deadline.left(), ACK_TIMEOUT))
         self.accepted = await self._run(plan, bool(conditions))
@@ -256,9 +254,3 @@ class Attempt:
         with contextlib.suppress(E.Error):
             return not await self._send([], None)
         return False
-
-
-def _buffered(record: Record) -> Record:
-    """A transaction rejects unknown options anyway, and does not allow `must` in its records."""
-    options = {name: value for name, value in options_of(record).items() if name != "must"}
-    return record[:4] + ((options,) if options else ())

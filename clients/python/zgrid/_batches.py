@@ -98,7 +98,7 @@ def _gather(gate: TransactionGate, first: Request) -> _Builder:
 
 def combine(machine: "Machine", gate: TransactionGate, ready: Request) -> Request:
     """Returns the request whose turn has come, or a batch that begins with it."""
-    if not ready.combinable or machine.identity.level < 5:
+    if not ready.combinable:
         return ready
     builder = _gather(gate, ready)
     if len(builder.members) < 2:

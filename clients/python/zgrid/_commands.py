@@ -60,7 +60,7 @@ class Commands:
             return convert(P.first(requests))
         if command in QUERIES:
             return plans.query(self._key, words)[0], result
-        return plans.update(self._key, words, P.required(plans.times()))[0], result
+        return plans.update(self._key, words, plans.times())[0], result
 
     def _encode(self, value: Any) -> bytes:
         return encode(self._plans.codec, value)

@@ -7,7 +7,6 @@ from typing import Any, Callable, Dict, Iterable, List, Sequence, Tuple
 from . import _plans as P
 from . import errors as E
 from ._fences import AnyFence, Fence, held_record
-from ._identity import Identity
 from ._plans import Plan, Plans
 from ._requests import READ, WRITE, Request
 from .codecs import encode
@@ -26,7 +25,7 @@ def options_of(record: Record) -> Dict[str, Any]:
 
 
 def is_computed(write: Record) -> bool:
-    """Whether it is an increment or a collection command, which needs release 0.5 and which only the server can evaluate."""
+    """Whether it is an increment or a collection command, which only the server can evaluate."""
     return write[0] not in ("PUT", "DEL", "ACK") and "queue" not in options_of(write)
 
 
@@ -48,25 +47,20 @@ def _committed(requests: List[Request]) -> bool:
     return True
 
 
-def commit_plan(identity: Identity, conditions: Sequence[Record], writes: Sequence[Record], fence: AnyFence,
-                **options: Any) -> Plan[bool]:
+def commit_plan(conditions: Sequence[Record], writes: Sequence[Record], fence: AnyFence, **options: Any) -> Plan[bool]:
     """The result is whether the conditions held."""
     records = list(writes)
     if isinstance(fence, Fence):
         records.append(held_record(fence))
     elif writes and fence is not None:
-        options.update(P.required({"fence": fence}))
-    if any(write[0] in ("UPDATE", "ACK") for write in writes):
-        options.update(P.NEEDS_0_4)
+        options["fence"] = fence
     request = transact_request(conditions, records, WRITE if writes else READ, **options)
     request.written = [(write[1], write[2]) for write in writes]
     request.combinable = bool(writes)
-    if isinstance(fence, Fence) or any(map(is_computed, writes)):
-        request.new_in_0_5 = identity
     return [request], _committed
 
 
-def commit(identity: Identity, plans_of: Callable[[Any], Plans], expect: Iterable[Record], put: Iterable[Record],
+def commit(plans_of: Callable[[Any], Plans], expect: Iterable[Record], put: Iterable[Record],
            delete: Iterable[Record], fence: AnyFence) -> Plan[bool]:
     """The plan of Grid.commit. plans_of resolves a map or its name."""
     conditions = []
@@ -79,4 +73,4 @@ def commit(identity: Identity, plans_of: Callable[[Any], Plans], expect: Iterabl
         plans = plans_of(target)
         writes.append(put_record(plans, P.bytes_of(key), value, plans.times(*ttl)))
     writes += [("DEL", plans_of(target).name, P.bytes_of(key)) for target, key in delete]
-    return commit_plan(identity, conditions, writes, fence)
+    return commit_plan(conditions, writes, fence)

@@ -446,7 +446,7 @@ class Machine:
     def _post(self, link: Link, requests: List[Request], guard: Optional[bytes], waits: bool) -> None:
         """A message of these records. Behind WITH, all belong to a session; the server may forget its results of
         requests before `ack`."""
-        if self.runs and self.runs.supported:
+        if self.runs:
             parts = self.runs.send(requests)
         else:
             parts = [request.data for request in requests]
@@ -910,8 +910,6 @@ class Machine:
             self.learn_at = min(self.learn_at, self.now + LEARN_ISOLATED)
         self.window, self.window_bytes = hello["window"]
         self.batch, self.frame_max = min(hello["batch"], BATCH), hello["frame"]
-        if self.runs:
-            self.runs.greeted(hello)
         era, session = hello.get("era", 0), hello["session"]
         if self.session is None or era > self.era:
             self.session, self.era, self.session_from = session, era, self.last_id

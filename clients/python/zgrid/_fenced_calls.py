@@ -37,7 +37,6 @@ class FencedCalls:
     async def get(self, key: Key, default: Any) -> Any:
         (read,), value_of = self.plans.get(key, default)
         request = transact_request([], [read.record, held_record(self.fence)], READ)
-        request.new_in_0_5 = self.runtime.identity
 
         def result(requests: List[Request]) -> Any:
             read.reply = (*P.first(requests)[0], None, 0, None)[:5]

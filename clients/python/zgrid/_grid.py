@@ -115,7 +115,7 @@ class Grid:
 
         expect has (map, key, version), where version 0 means that the key must not exist. put has (map, key, value) or
         (map, key, value, ttl), and delete has (map, key). A map is a Map or a name."""
-        plan = commit(self._runtime.identity, self._plans_of, expect, put, delete, self._runtime.fence(fence))
+        plan = commit(self._plans_of, expect, put, delete, self._runtime.fence(fence))
         return self._run(P.with_timeout(plan, timeout))
 
     def _plans_of(self, target: Union[str, "Map"], codec: Union[str, Codec, None] = None,
@@ -356,15 +356,10 @@ class Map(MutableMapping[Any, Any]):
             more = cursor != 0
 
     def entries(self, match: Optional[Key] = None, *, regex: Optional[Key] = None) -> Iterator[Tuple[str, Entry]]:
-        """Like scan, but each key comes with its value and version. Before release 0.7, that takes a read of each key."""
-        cursor, more, has_versions = 0, True, True
+        """Like scan, but each key comes with its value and version."""
+        cursor, more = 0, True
         while more:
-            page = self._run(self._plans.entry_page(cursor, match, regex)) if has_versions else None
-            if page is None:
-                has_versions = False
-                after, keys = self._run(self._plans.page(cursor, match, regex, False))
-                page = after, self._run(self._plans.entries([key for key, _ in keys])) if keys else []
-            cursor, items = page
+            cursor, items = self._run(self._plans.entry_page(cursor, match, regex))
             yield from items
             more = cursor != 0
 

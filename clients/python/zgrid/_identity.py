@@ -8,27 +8,30 @@ from typing import Any, Dict, Optional, Sequence
 from . import errors as E
 from ._wire import SIGNATURE, Broken, CauseKind, Frames, User, frame, packer, unpacker
 
+LEVEL_MIN = 7  # The lowest format level that has every feature of this client
+
 
 class Identity:
     """What a client knows about its cluster. It outlives connections, event loops and forks."""
 
     def __init__(self, name: Optional[str] = None) -> None:
-        self.name = name  # None until a server reports one, which older releases never do
+        self.name = name  # None until a server reports one
         self.id: Optional[str] = None
-        self.level = 0    # The format level, or 0 before release 0.5
         self.logged = ""
 
     def learn(self, hello: Dict[str, Any]) -> None:
         self.name = hello.get("cluster_name", self.name)
-        self.id, self.level = hello["cluster"], hello.get("level", 0)
+        self.id = hello["cluster"]
 
     def verify(self, hello: Dict[str, Any]) -> None:
-        """Raises Broken if the server belongs to a cluster with another name."""
+        """Raises Broken if the server is too old, or belongs to a cluster with another name."""
+        if hello.get("level", 0) < LEVEL_MIN:  # It would ignore the options that it does not know, and give wrong results.
+            raise Broken("the server is too old for this client; " + E.UPGRADE_ADVICE, CauseKind.TOO_OLD)
         name = hello.get("cluster_name", "")
         if self.name in (None, name):
             return
         if hello["cluster"] == self.id:
-            return  # The cluster was renamed, or this member has not been upgraded yet.
+            return  # The cluster was renamed.
         text = "wrong cluster: expected %s, but the server belongs to %s" % (_describe(self.name), _describe(name))
         if self.id and text != self.logged:  # Workers and candidates wait through outages, so they see no error.
             self.logged = text

@@ -78,10 +78,6 @@ class Keeper(Background, Work):
     def _refusal(self) -> Optional[E.Error]:
         """The error that only concerns new data, while the old data is still kept."""
 
-    @abstractmethod
-    def _requirement(self) -> str:
-        """Says which release it needs."""
-
     # ---------------------------------------------------------------------------------------------
     # What the program calls
 
@@ -245,9 +241,7 @@ class Keeper(Background, Work):
         """Records a failed write, and returns its error as the program should see it."""
         error = flight.error()
         self.in_doubt |= may_have_run(flight)
-        if error.status == E.BADOP or (self.if_free and P.older_refusal(flight.request) is P.OlderRefusal.NO_KEEP_NX_IN_0_6):
-            error = E.ServerTooOld("%s; upgrade all members and run `zgrid upgrade finish`" % self._requirement(), E.BADOP)
-        elif self.if_free and self.token is None and error.status in (E.EXISTS, E.REPLACED):
+        if self.if_free and self.token is None and error.status in (E.EXISTS, E.REPLACED):
             error = E.NameTaken("the name %r in the map %r is taken" % (P.text_of(self.key), self.plans.name), E.EXISTS)
         self.keep_error = error
         return error
@@ -328,5 +322,5 @@ class KeeperBase:
 
     @property
     def fence(self) -> Fence:
-        """The condition that this owner still holds the key, for the `fence` argument. It needs release 0.7."""
+        """The condition that this owner still holds the key, for the `fence` argument."""
         return Fence(self._state.plans.name, self._state.key, self.token)

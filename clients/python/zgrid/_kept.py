@@ -51,9 +51,6 @@ class KeptState(Keeper):
             raise wanted.error
         return self.stored is wanted
 
-    def _requirement(self) -> str:
-        return "claims and if_free need release 0.7" if self.if_free else "kept entries need release 0.6"
-
     def _refusal(self) -> Optional[E.Error]:
         return self.wanted.error
 

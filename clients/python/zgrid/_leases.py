@@ -19,10 +19,9 @@ from ._wire import slot_of
 Receipt = Tuple[str, bytes, str]  # A map, a queue's key, and a job's receipt
 
 
-def release_on_close(runtime: Runtime, receipt: Receipt) -> Request:
+def release_on_close(receipt: Receipt) -> Request:
     name, key, text = receipt
-    value = (text, "the worker's client was closed") if runtime.identity.level >= 5 else text
-    return Request(("ACK", name, key, value, {"release": True}), slot_of(key), WRITE)
+    return Request(("ACK", name, key, (text, "the worker's client was closed"), {"release": True}), slot_of(key), WRITE)
 
 
 class Lease(Renewal):
@@ -36,7 +35,7 @@ class Lease(Renewal):
         self.settlements = 0    # The acknowledgments and releases in flight
         self.in_doubt = False   # One of them may have been executed.
         runtime.leases[receipt] = self
-        runtime.holds[self] = lambda: [release_on_close(runtime, receipt)]
+        runtime.holds[self] = lambda: [release_on_close(receipt)]
         try:
             self.start()
         except BaseException:

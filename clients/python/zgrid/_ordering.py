@@ -5,7 +5,6 @@ The server keeps that order on one connection, except for transactions and for r
 SPDX-License-Identifier: MPL-2.0
 """
 import heapq
-import re
 from collections import deque
 from typing import Any, Callable, Deque, Dict, Iterable, List, Optional, Set, Tuple
 
@@ -79,12 +78,8 @@ class Runs:
 
     def __init__(self, unanswered: Dict[int, Request]) -> None:
         self.unanswered, self.pack = unanswered, packer()
-        self.supported = False
         self.last: Dict[Tuple[Any, ...], int] = {}  # The id of the last write that was sent, by map and key
         self.abandoned: Dict[int, Optional[bytes]] = {}  # The sessions of those that were cancelled or timed out in flight
-
-    def greeted(self, hello: Dict[str, Any]) -> None:
-        self.supported = "server" in hello and not re.match(r"\D*0\.[0-3]\.", hello["server"])
 
     def abandon(self, request: Request) -> None:
         """The next request must still name this one, which links it to the earlier writes."""

@@ -154,9 +154,6 @@ class OwnedState(Keeper):
     # ---------------------------------------------------------------------------------------------
     # What the timer calls
 
-    def _requirement(self) -> str:
-        return "owned tables need release 0.7"
-
     def _refusal(self) -> Optional[E.Error]:
         return self.full or self.dropped
 

@@ -4,7 +4,6 @@ blocking and aio, execute them: a plan is a list of requests and a function for 
 SPDX-License-Identifier: MPL-2.0
 """
 from binascii import crc_hqx
-from enum import Enum, auto
 from typing import Any, Callable, Dict, Iterable, List, Mapping, NamedTuple, Optional, Tuple, TypeVar, Union
 
 from . import errors as E
@@ -27,7 +26,6 @@ LATER_PAGE = 10_000  # Later pages of a map are larger, so that the router reads
 WAIT_MAX = 60000     # Milliseconds of one LOCK
 QUEUE_WAIT = 2000    # The longest time in milliseconds for which a server holds a WAIT
 DEFAULT_MAP = "default"  # Database 0 for Redis clients
-NEEDS_0_4 = {"must": ["delay"]}  # Makes an older server reject a request whose options it would ignore
 
 
 class Entry(NamedTuple):
@@ -71,11 +69,6 @@ def delay_options(delay: Optional[Duration]) -> Dict[str, Any]:
     return {"delay": milliseconds(delay)} if delay else {}
 
 
-def required(options: Dict[str, Any]) -> Dict[str, Any]:
-    """Protects options that are new in release 0.4 from being ignored."""
-    return {**options, **NEEDS_0_4} if options else options
-
-
 def with_timeout(plan: Plan[T], seconds: Optional[Duration]) -> Plan[T]:
     """Gives a plan its own timeout. None keeps the client's."""
     if seconds is not None:
@@ -100,36 +93,6 @@ def first(requests: List[Request]) -> Any:
     return reply[2]
 
 
-class OlderRefusal(Enum):
-    """The refusals that older members explain only in their text."""
-
-    NO_DELAY_IN_0_3 = auto()
-    NO_KEEP_NX_IN_0_6 = auto()
-
-
-def older_refusal(request: Request) -> Optional[OlderRefusal]:
-    """Translates an older member's text into a reason. No other code may look at the wording of a refusal."""
-    if request.status != E.MALFORMED:
-        return None
-    text = str((request.meta or {}).get("error"))
-    if "option nx" in text:
-        return OlderRefusal.NO_KEEP_NX_IN_0_6
-    return OlderRefusal.NO_DELAY_IN_0_3 if "required option" in text else None
-
-
-def _missing_release(request: Request) -> Optional[str]:
-    if request.new_in_0_5 and request.new_in_0_5.level < 5 and request.status in (E.MALFORMED, E.BADOP):
-        return "0.5"
-    return "0.4" if _needs_0_4(request) else None
-
-
-def _needs_0_4(request: Request) -> bool:
-    op, _, _, _, options = (request.record + (None,) * 4)[:5]
-    if op != "JOBS" and (options or {}).get("must") != NEEDS_0_4["must"]:
-        return False
-    return request.status == E.BADOP or older_refusal(request) is OlderRefusal.NO_DELAY_IN_0_3
-
-
 def failure(request: Request) -> E.Error:
     record = request.record
     what = " ".join([record[0]] + [repr(text_of(one) if isinstance(one, bytes) else one)
@@ -139,9 +102,6 @@ def failure(request: Request) -> E.Error:
         return fault
     if record[0] == "CHANGES" and fault.status in (E.MALFORMED, E.CLUSTER_MISMATCH):
         return (E.InvalidCursor if fault.status == E.MALFORMED else E.ForeignCursor)(str(fault), fault.status)
-    if release := _missing_release(request):
-        return E.ServerTooOld("%s: this call needs release %s; upgrade all members and run `zgrid upgrade finish`"
-                              % (what, release), fault.status)
     #  A read has changed nothing; DESTROY has, where partitions have answered
     return E.Maybe(str(fault), E.PARTIAL) if fault.status == E.PARTIAL and request.writes else fault
 
@@ -299,15 +259,14 @@ class Plans:
         return [self._write("PUT", key, encode(self.codec, value), fence, **options)], held
 
     def begin_load(self, key: bytes) -> Plan[Tuple[Any, int]]:
-        """The result is the value, or GONE and a ticket for `fill`. Older servers return the ticket 0."""
+        """The result is the value, or GONE and a ticket for `fill`."""
         value_of = self.get(key, GONE)[1]
         return [Request(("GET", self.name, key, None, {"load": True}), slot_of(key))], \
             lambda requests: (value_of(requests), requests[0].version)
 
     def fill(self, key: bytes, data: bytes, ticket: int, options: Dict[str, Any]) -> Plan[bool]:
         """Stores a loaded value unless the key has changed since the ticket was issued, and returns whether it did."""
-        condition = {"load": True, "ifversion": ticket} if ticket else {"nx": True}
-        return [self._write("PUT", key, data, None, **condition, **options)], \
+        return [self._write("PUT", key, data, None, load=True, ifversion=ticket, **options)], \
             lambda requests: requests[0].status != E.MISMATCH and held(requests)
 
     def set_many(self, values: ValuesByKey, ttl: Optional[Duration], fence: Optional[int]) -> Plan[None]:
@@ -374,7 +333,7 @@ class Plans:
         if initial_ttl is not None:
             if ttl is not None:
                 raise ValueError("ttl and initial_ttl cannot be combined")
-            options = {"px": milliseconds(initial_ttl, "initial_ttl"), "newttl": True, "must": ["newttl"]}
+            options = {"px": milliseconds(initial_ttl, "initial_ttl"), "newttl": True}
         if initial:
             options["initial"] = initial
 
@@ -432,29 +391,13 @@ class Plans:
     def _entry_of(self, data: Optional[bytes], version: int) -> Entry:
         return Entry(None if data is None else decode(self.codec, data), version)
 
-    def entry_page(self, cursor: int, match: Optional[Key],
-                   regex: Optional[Key]) -> Plan[Optional[Tuple[int, List[Tuple[str, Entry]]]]]:
-        """Like page, but with versions. The result is None if the servers are too old for that."""
-        def result(requests: List[Request]) -> Optional[Tuple[int, List[Tuple[str, Entry]]]]:
-            if requests[0].status in (E.MALFORMED, E.BADOP):  # If the cause is another option, a plain page reports it.
-                return None
+    def entry_page(self, cursor: int, match: Optional[Key], regex: Optional[Key]) -> Plan[Tuple[int, List[Tuple[str, Entry]]]]:
+        """Like page, but with versions."""
+        def result(requests: List[Request]) -> Tuple[int, List[Tuple[str, Entry]]]:
             items, meta = first(requests), requests[0].meta or {}
             return meta.get("cursor", 0), [(text_of(key), self._entry_of(data, version))
                                            for key, data, version in zip(items[::3], items[1::3], items[2::3])]
-        return [self._scan(cursor, match, regex, withvalues=True, withversions=True, must=["withversions"])], result
-
-    def entries(self, keys: List[str]) -> Plan[List[Tuple[str, Entry]]]:
-        """Reads what entry_page would return for these keys. GET refuses a collection, so EXISTS provides its version."""
-        def result(requests: List[Request]) -> List[Tuple[str, Entry]]:
-            entries = []
-            for key, read, probe in zip(keys, requests[::2], requests[1::2]):
-                if read.status == E.WRONGTYPE:
-                    if found([probe]):
-                        entries.append((key, Entry(None, probe.version)))
-                elif found([read]):
-                    entries.append((key, self._entry_of(read.value, read.version)))
-            return entries
-        return [self._read(op, key, None) for key in keys for op in ("GET", "EXISTS")], result
+        return [self._scan(cursor, match, regex, withvalues=True, withversions=True)], result
 
     def query(self, key: bytes, words: List[Any]) -> Plan[Any]:
         return [Request(("QUERY", self.name, key, words), slot_of(key))], first
@@ -474,7 +417,7 @@ class Plans:
         """The result is None if the queue is empty."""
         options: Dict[str, Any] = {"px": milliseconds(lease, "lease")}
         if max_attempts:
-            options.update(required({"attempts": max_attempts}))
+            options["attempts"] = max_attempts
         return self._change_collection("TAKE", key, None, options), _taken
 
     def ack(self, key: bytes, receipt: str, options: Dict[str, Any], reason: Optional[str] = None) -> Plan[bool]:

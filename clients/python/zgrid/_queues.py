@@ -89,7 +89,7 @@ class QueueState:
     def push(self, values: Sequence[Any], delay: Optional[Duration]) -> Pending[int]:
         options = {"queue": True}
         if delay is not None:
-            options.update(P.required(P.delay_options(delay)))
+            options.update(P.delay_options(delay))
         if not values:
             return self.size()
         return self.run(self.plans.update(self.key, push_words(self.plans, values), options))
@@ -108,9 +108,7 @@ class QueueState:
         _dead_letter_key(self.key)
         total, left = 0, count
         while left != 0:
-            plan = self.plans.requeue(self.key, left)
-            plan[0][0].new_in_0_5 = self.runtime.identity
-            moved, still_dead = (await self.run(plan))[:2]
+            moved, still_dead = (await self.run(self.plans.requeue(self.key, left)))[:2]
             if not moved:
                 break
             total, left = total + moved, still_dead if left is None else min(left - moved, still_dead)
@@ -154,7 +152,7 @@ class QueueState:
                 job.value
             except E.CodecError as fault:
                 with contextlib.suppress(E.Maybe, *TRANSIENT):  # The lease will end anyway.
-                    await self.run(P.with_limit(self._release_plan(job.receipt, None, self.reason_for(fault)), limit))
+                    await self.run(P.with_limit(self._release_plan(job.receipt, None, _describe(fault)), limit))
                 return False
         if self.renews:
             lease = job.renewed = Lease(self.runtime, job, self.address(job.receipt), job.lease, sent_at)
@@ -207,10 +205,6 @@ class QueueState:
     def address(self, receipt: str) -> Receipt:
         return self.plans.name, self.key, receipt
 
-    def reason_for(self, fault: BaseException) -> Optional[str]:
-        """An older server would reject a release with a reason."""
-        return _describe(fault) if self.runtime.identity.level >= 5 else None
-
     def _ack_plan(self, receipt: str, **options: Any) -> Plan[bool]:
         seconds = max(self.runtime.timeout, ACK_TIMEOUT)  # A map's own timeout replaces it.
         options["deadline"] = round(seconds * 1000)
@@ -219,11 +213,8 @@ class QueueState:
         return plan
 
     def _release_plan(self, receipt: str, delay: Optional[Duration], reason: Optional[str]) -> Plan[bool]:
-        options = {"release": True, **P.required(P.delay_options(delay))}
-        plan = self.plans.ack(self.key, receipt, options, None if reason is None else _shortened(reason))
-        if reason is not None:
-            plan[0][0].new_in_0_5 = self.runtime.identity
-        return plan
+        options = {"release": True, **P.delay_options(delay)}
+        return self.plans.ack(self.key, receipt, options, None if reason is None else _shortened(reason))
 
     async def _settle(self, receipt: str, plan: Plan[bool]) -> bool:
         """Sends an acknowledgment or a release. The renewal stops even if it fails."""
@@ -315,7 +306,7 @@ class JobState:
             fault = self.renewed.error()  # The program may have stopped its work halfway.
         if fault is not None:
             with contextlib.suppress(E.Error):  # The program's own error matters more, and the lease will end anyway.
-                await self.release(None, self.queue.reason_for(fault))
+                await self.release(None, _describe(fault))
         elif not await self.ack():
             logging.getLogger("zgrid").warning("a job of the queue %r outlasted its lease and will run again; use a longer "
                                                "lease or renew=True", P.text_of(self.queue.key))
@@ -345,7 +336,7 @@ class LoopState:
         return job
 
     def _releases(self, job: Optional[JobState]) -> List[Request]:
-        return [release_on_close(self.runtime, self.queue.address(job.receipt))] if job and not job.settled else []
+        return [release_on_close(self.queue.address(job.receipt))] if job and not job.settled else []
 
     def _forget_job(self) -> None:
         job, self.current = self.current(), lambda: None

@@ -6,7 +6,6 @@ import copy
 from typing import Any, Callable, Iterable, List, Optional, Sequence, Tuple
 
 from . import errors as E
-from ._identity import Identity
 from ._wire import Frames
 
 NEVER = float("inf")
@@ -74,7 +73,6 @@ class Request:
     reserves = False    # It is never sent, and only reserves a turn in the TransactionGate
     blocks_writes = False  # It is a read that the ReadGate has counted
     limit = NEVER       # The time at which it is given up, whatever its timeout and wait are
-    new_in_0_5: Optional[Identity] = None  # Set if it needs release 0.5; the level then explains a rejection
     combinable = False  # It is a commit that may join a batch
     batch_max = 0       # The size limit of a batch that begins with it, or 0 for the default
     sent_after = 0      # The requests up to this id had been made before this commit was sent

@@ -24,6 +24,7 @@ RENEWAL_WAIT = 1.0  # An unanswered renewal starts a search after this long
 EAGER_PAUSE = 0.5   # Seconds between two attempts to reconnect for renewals
 PATIENCE = 5.0      # Seconds for which background work waits for a connection, if its timeout is longer
 LINGER = 10.0       # Seconds for which connections to candidates outlast a search that has found nobody
+REJECTIONS = CauseKind.LOGIN_REFUSED, CauseKind.TOO_OLD
 OBSTACLES = CauseKind.HANDSHAKE_FAILED, CauseKind.SHORTAGE
 NO_ANSWER = Cause("no answer")
 
@@ -215,10 +216,10 @@ class Search:
             self.causes.pop(endpoint, None)
 
     def denied(self) -> bool:
-        """Whether waiting is useless, because no server knows the user, or a new client was given the wrong servers."""
+        """Whether waiting is useless, because every server rejects the user or is too old, or a new client has the wrong ones."""
         if self.machine.identity.id is None and all(map(self._is_foreign, self.configured)):
             return True
-        return self.machine.router is None and all(self._kind_at(end) is CauseKind.LOGIN_REFUSED for end in self.configured)
+        return self.machine.router is None and all(self._kind_at(end) in REJECTIONS for end in self.configured)
 
     def _kind_at(self, endpoint: str) -> CauseKind:
         return self.causes.get(endpoint, NO_ANSWER).kind
@@ -227,7 +228,7 @@ class Search:
         return any(self._kind_at(endpoint) in kinds for endpoint in self._candidates())
 
     def _is_blocked(self) -> bool:
-        return self._has_cause(CauseKind.LOGIN_REFUSED, CauseKind.WRONG_CLUSTER, *OBSTACLES)
+        return self._has_cause(CauseKind.WRONG_CLUSTER, *REJECTIONS, *OBSTACLES)
 
     def patience(self, request: "Request") -> float:
         """When a request of background work stops waiting for a connection, so that the work can report the reason."""
@@ -245,6 +246,8 @@ class Search:
                 request.cause = self.cause()
         elif is_cut_off and (mismatch := self.mismatch()):
             status, request.cause, request.wrong_cluster = E.CLUSTER_MISMATCH, mismatch, True
+        elif is_cut_off and self._has_cause(CauseKind.TOO_OLD):
+            status, request.cause = E.BADOP, self.cause()
         elif is_cut_off and request.background and self._has_cause(CauseKind.LOGIN_REFUSED):
             status, request.cause = E.DENIED, self.cause()
         elif is_cut_off and request.background and self._has_cause(*OBSTACLES):
@@ -273,5 +276,5 @@ class Search:
     def cause(self) -> str:
         """Why there is no router."""
         known = ["%s: %s" % (end, self.causes.get(end, NO_ANSWER).text) for end in dict.fromkeys(self.configured + self.routers)
-                 if end in self.configured or self._kind_at(end) in (CauseKind.LOGIN_REFUSED, *OBSTACLES)]
+                 if end in self.configured or self._kind_at(end) in (*REJECTIONS, *OBSTACLES)]
         return "cannot reach a zgrid server (%s)" % "; ".join(known)

@@ -31,7 +31,7 @@ class Heads:
 class SessionUse:
     def __init__(self, hello: Dict[str, Any]) -> None:
         self.session, self.partitions = hello.get("session"), hello.get("partitions", 0)
-        self.can_end = bool(hello.get("bye"))
+        self.can_end = self.session is not None
         self.slots = bytearray(SLOTS + 1)  # The last byte takes the writes that have no slot, whose index is -1.
 
     def bye_records(self) -> List[Tuple[Any, ...]]:

@@ -19,7 +19,7 @@ from ._drafts import CommitDraft
 from ._durations import Duration, time_after
 from ._failures import as_error, log
 from ._requests import NEVER
-from ._runtime import RETRY_PAUSE, TRANSIENT, Runtime, complete
+from ._runtime import RETRY_PAUSE, Runtime, complete
 from ._watches import Change, WatchState
 from .codecs import CODECS, Codec
 
@@ -28,7 +28,6 @@ CommitCallback = Optional[Callable[[List[Change]], object]]
 MAX_ENTRIES, MAX_BYTES = 1_000_000, 1 << 30
 WAIT = 1.5         # Seconds that the server holds a request while nothing changes
 STALE_AFTER = 4.5  # Seconds for which a confirmation counts from its request. The next one is due after two waits.
-PROBE_TIME = 1.0   # Seconds in which all partitions must answer a probe
 RESUME_TIME = 1.0  # Seconds for which the first reads after a fork wait for current contents
 RESUME_POLL = 0.002  # Seconds between checks while another thread resumes the table
 
@@ -60,7 +59,6 @@ class TableState(Background):
         self.syncs: Dict[object, int] = {}  # The request that each waiting `sync` needs
         self.round: Optional[SyncRound] = None
         self.confirmed_at = -NEVER  # The table had every change that was made before this time.
-        self.probe_at = 0.0
         self.watch = self._new_watch()
         self.is_suspended = False  # A fork or a cancellation has stopped the work, and the next use resumes it.
         self.resume_at: List[float] = []  # It is a list, because `pop` lets exactly one of several threads resume the table.
@@ -204,12 +202,8 @@ class TableState(Background):
                 raise
             except E.Error as error:
                 wait = 0.0
-                if error.status == E.BADOP and self.contents.has_rows:
-                    raise _rows_unsupported() from error
                 if not (watch.request and watch.request.cancelled):
                     await self._failed(error)
-        if watch.ends is None and self.contents.has_rows:
-            raise _rows_unsupported()
         return sent_at, wait
 
     def _plan_sync(self) -> None:
@@ -241,19 +235,17 @@ class TableState(Background):
             sent_at, wait = await self._fetch(0.0 if self.is_stale() else WAIT)
             records, received_at = watch.take_all(), monotonic()
             start, pacer = 0, Pacer(self.runtime)
-            for end in [len(records)] if watch.ends is None else watch.ends:  # Before release 0.7, a reply counts as a commit.
+            for end in watch.ends:
                 await self._add(draft, records[start:end], pacer)
                 await self._commit(draft, pacer)
                 draft, start = self._new_draft(False), end
             await self._add(draft, records[start:], pacer)
             draft.check_backlog()
-            is_proof = watch.reachable or not records
-            if is_proof:  # A router notices a silent partition only after some time, so even a quick reply may be this old.
-                sent_at = min(sent_at, received_at - WAIT)
-            if not watch.more and (is_proof or await self._all_partitions_answer()):
-                self.confirmed_at = sent_at
+            if not watch.more and (watch.reachable or not records):
+                #  A router notices a silent partition only after some time, so even a quick reply may be this old.
+                self.confirmed_at = min(sent_at, received_at - WAIT)
                 self.failures.clear()
-                if is_proof and not wait:
+                if not wait:
                     self.synced = self.round.first if self.round else self.requests
                 self.wake_waiters()
 
@@ -286,21 +278,6 @@ class TableState(Background):
             await self.notify(name, argument)
             if pacer.is_due():
                 await pacer.pause()
-
-    async def _all_partitions_answer(self) -> bool:
-        """Servers before release 0.6 never send `reachable`, and a busy table may never get an empty reply."""
-        if monotonic() < max(self.confirmed_at + WAIT, self.probe_at):
-            return False
-        try:
-            await self.runtime.run(P.with_timeout(self.plans.whole("SIZE"), PROBE_TIME))
-        except (E.Refused, E.Full, *TRANSIENT):
-            self.probe_at = monotonic() + PROBE_TIME
-            return False
-        return True
-
-
-def _rows_unsupported() -> E.ServerTooOld:
-    return E.ServerTooOld("following rows needs release 0.7; upgrade all members and run `zgrid upgrade finish`", E.BADOP)
 
 
 _tables: "weakref.WeakSet[TableState]" = weakref.WeakSet()

@@ -37,8 +37,7 @@ class Claim:
         self.denied = False
 
     def is_due(self, conflicts: int) -> bool:
-        return conflicts >= CLAIM_CONFLICTS and monotonic() - self.began >= CLAIM_AGE and not self.denied \
-            and self.runtime.identity.level >= 5
+        return conflicts >= CLAIM_CONFLICTS and monotonic() - self.began >= CLAIM_AGE and not self.denied
 
     def _request(self, value: Optional[int], options: Dict[str, Any], timeout: float) -> Request:
         request = transact_request([], [("CLAIM", *name, value, options) for name in self.names], POLLS, ticket=self.ticket)

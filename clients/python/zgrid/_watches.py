@@ -83,7 +83,7 @@ class WatchState:
         self.confirmed_at = monotonic()           # When the last successful request was sent
         self.request: Optional[Request] = None
         self.options: Dict[str, Any] = {"checkpoints": True}  # They go with every request.
-        self.ends: Optional[List[int]] = None     # Where commits end in the last reply, if the server says so
+        self.ends: List[int] = []                 # Where commits end in the last reply, with the option `commits`
         self.is_hurried = False                   # Set by `hurry`, and cleared by the table
 
     async def open(self) -> None:
@@ -121,7 +121,7 @@ class WatchState:
         self.final = cursor, bool(state.get("snapshot"))
         self.more, self.reachable = bool(state.get("more")), bool(state.get("reachable"))
         self.in_snapshot = self.in_snapshot or self.final[1] or bool(state.get("completes"))
-        self.ends = state.get("ends")
+        self.ends = state.get("ends", [])
         self.pending.extend(changes)
         if not changes:
             self.cursor, self.in_snapshot = self.final
@@ -176,9 +176,8 @@ class WatchState:
         was_open, self.closed = self.opened and not self.closed, True
         if self.request:
             self.runtime.cancel(self.request)
-        if was_open:  # Otherwise the server would report it as hung. Release 0.3 returns a change instead.
-            options = {"release": True, "count": 1}
-            self.runtime.post(Request(("CHANGES", self.name, None, self.cursor, options), POLL_SLOT, POLLS))
+        if was_open:  # Otherwise the server would report it as hung.
+            self.runtime.post(Request(("CHANGES", self.name, None, self.cursor, {"release": True}), POLL_SLOT, POLLS))
 
     def __del__(self) -> None:
         """A program may leave its loop without closing the watch. `opened` is missing if the constructor has raised."""

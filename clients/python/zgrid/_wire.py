@@ -52,6 +52,7 @@ class CauseKind(Enum):
     OTHER = auto()
     LOGIN_REFUSED = auto()
     WRONG_CLUSTER = auto()
+    TOO_OLD = auto()
     HANDSHAKE_FAILED = auto()
     SHORTAGE = auto()
 

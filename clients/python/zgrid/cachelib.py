@@ -6,9 +6,8 @@ SPDX-License-Identifier: MPL-2.0
 """
 import re
 from datetime import timedelta
-from functools import wraps
 from itertools import islice
-from typing import Any, Callable, Dict, List, Optional, Tuple, Union
+from typing import Any, Dict, List, Optional, Union
 
 from cachelib.base import BaseCache
 
@@ -91,17 +90,3 @@ class ZgridCache(BaseCache):
 
     def dec(self, key: str, delta: int = 1) -> int:
         return self.inc(key, -delta)
-
-
-def _also_as_constructor(factory: Callable[..., ZgridCache]) -> Callable[..., ZgridCache]:
-    """Newer versions of Flask-Caching call a factory whose path contains "cachelib" like a cachelib class."""
-    @wraps(factory)
-    def call(*arguments: Any, **options: Any) -> ZgridCache:
-        return ZgridCache(*arguments, **options) if "default_timeout" in options else factory(*arguments, **options)
-    return call
-
-
-@_also_as_constructor
-def flask_cache(_app: Any, _config: Any, arguments: Tuple[Any, ...], options: Dict[str, Any]) -> ZgridCache:
-    """The CACHE_TYPE of zgrid 0.2. It ignores CACHE_KEY_PREFIX, so use zgrid.flask.ZgridCache instead."""
-    return ZgridCache(*arguments, **options)

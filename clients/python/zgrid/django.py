@@ -23,7 +23,7 @@ class ZgridCache(BaseCache):
     def __init__(self, location: Union[str, Sequence[str]], params: Dict[str, Any]) -> None:
         super().__init__(params)
         given = params.get("OPTIONS", {})
-        # Django accepts the last two for every backend. Others only warn, because release 0.2 ignored them.
+        # Django accepts the last two for every backend. Others may be left over from another backend, so they only warn.
         for name in given.keys() - {*OPTIONS, "map", "MAX_ENTRIES", "CULL_FREQUENCY"}:
             warnings.warn("zgrid ignores the cache option %r; its options are map, %s" % (name, ", ".join(OPTIONS)))
         self._map = map_of(location, given.get("map", "cache"), **{name: given[name] for name in OPTIONS if name in given})

@@ -78,7 +78,7 @@ class Refused(Error):
 
 
 class ServerTooOld(Refused):
-    """The call needs a newer release of the server, or an upgrade has not been finished. Nothing was changed."""
+    """The servers do not support this client or request, or an upgrade has not been finished. Nothing was changed."""
 
 
 class UpdateTooLarge(Refused):
@@ -120,10 +120,13 @@ _TYPES: Dict[int, Type[Error]] = {
     EXISTS: Conflict, MISMATCH: Conflict, NOSUCHLOCK: LockLost, FENCED: Fenced, PARTIAL: Unavailable, MAYBE: Maybe,
     MOVED: Unavailable, TRYAGAIN: Unavailable, BUSY: Unavailable, UNAVAILABLE: Unavailable, TIMEOUT: Timeout,
     SESSION_EXPIRED: Unavailable, CLUSTER_MISMATCH: ClusterMismatch, NOMEM: Full, LOCKED: Locked, CURSOR_EXPIRED: CursorExpired,
-    REPLACED: Replaced}
+    REPLACED: Replaced, BADOP: ServerTooOld}
+
+UPGRADE_ADVICE = "upgrade all members, then run `zgrid upgrade finish`"
 
 _TEXTS = {MAYBE: "no reply; the request may have been executed", TIMEOUT: "timed out; nothing was changed",
           PARTIAL: "some partitions did not reply",
+          BADOP: "the server does not support this request; " + UPGRADE_ADVICE,
           UNAVAILABLE: "no member can serve the request", BUSY: "the cluster is busy",
           MISMATCH: "the entry has changed", EXISTS: "the key exists", LOCKED: "the lock is already held",
           NOSUCHLOCK: "the lock is no longer held",

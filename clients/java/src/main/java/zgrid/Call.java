@@ -108,10 +108,6 @@ final class Call<T> {
 
     static ZgridException failure(Request request) {
         String what = describe(request);
-        String release = Release.missingFor(request);
-        //  Release 0.6 calls a claim MALFORMED, which would end background work that an upgrade can still help.
-        if (release != null)
-            return Release.tooOld(what, release, release.equals(Release.WITH_TABLES) ? Status.BADOP : request.status);
         if (request.status == Status.NOTFOUND && request.isTransaction())
             return new ZgridException.LeaseLost(what + ": the job's lease has ended, so nothing was changed (NOTFOUND)",
                 request.status);

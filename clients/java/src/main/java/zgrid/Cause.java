@@ -6,7 +6,7 @@ import java.io.IOException;
 /** Why a connection or a request has failed. Only the kind may decide anything, because the text can quote the peer. */
 record Cause(String text, Kind kind) {
     /** The failures that the client treats differently. An obstacle is a failed TLS handshake or a local shortage. */
-    enum Kind { OTHER, LOGIN_REFUSED, WRONG_CLUSTER, OBSTACLE }
+    enum Kind { OTHER, LOGIN_REFUSED, WRONG_CLUSTER, TOO_OLD, OBSTACLE }
 
     static final Cause NONE = new Cause(null);
 

@@ -30,10 +30,9 @@ final class Claim {
         this.transport = transport;
     }
 
-    /** Whether the transaction has lost often and long enough, on a cluster that supports claims. */
-    boolean isDue(long conflicts, long level) {
-        return conflicts >= CONFLICTS_MIN && Sockets.now() - began >= AGE_MIN && level >= Release.LEVEL_5
-            && status != Status.DENIED;
+    /** Whether the transaction has lost often and long enough. */
+    boolean isDue(long conflicts) {
+        return conflicts >= CONFLICTS_MIN && Sockets.now() - began >= AGE_MIN && status != Status.DENIED;
     }
 
     /** Waits for the keys that the previous attempt read, and returns whether it got them. */

@@ -36,9 +36,9 @@ final class Feed {
         return new Request(Kind.READ, -1, "CHANGES", map, null, cursor(), options);
     }
 
-    /** Closes the watch, which the server would otherwise report as hung. Release 0.3 returns a change instead. */
+    /** Closes the watch, which the server would otherwise report as hung. */
     synchronized Request release(String map) {
-        return new Request(Kind.READ, -1, "CHANGES", map, null, cursor(), Map.of("release", true, "count", 1L));
+        return new Request(Kind.READ, -1, "CHANGES", map, null, cursor(), Map.of("release", true));
     }
 
     /** Takes the value of the reply to a CHANGES. */
@@ -74,18 +74,9 @@ final class Feed {
         inSnapshot = nextInSnapshot;
     }
 
-    /** Whether the last reply has marked the ends of commits, which servers do from format level 7. */
-    synchronized boolean marksCommits() {
-        return ends != null;
-    }
-
-    /**
-     * For each commit that ends in the last reply, how many of the reply's changes come before that end. With an older
-     * server, the snapshot is one commit, and so is each later reply.
-     */
+    /** For each commit that ends in the last reply, how many of the reply's changes come before that end. */
     synchronized int[] commitEnds() {
-        if (ends != null) return Arrays.stream(ends).mapToInt(end -> Math.toIntExact((Long) end)).toArray();
-        return nextInSnapshot ? new int[0] : new int[] {changes.length};
+        return Arrays.stream(ends).mapToInt(end -> Math.toIntExact((Long) end)).toArray();
     }
 
     synchronized String cursor() {

@@ -30,7 +30,7 @@ public final class FollowBuilder<K, V> {
         return this;
     }
 
-    /** Also follows the rows of owned tables and other hashes, which needs release 0.7 on the servers. */
+    /** Also follows the rows of owned tables and other hashes. */
     public FollowBuilder<K, V> rows() {
         rows = true;
         return this;

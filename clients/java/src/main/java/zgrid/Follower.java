@@ -12,13 +12,11 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import zgrid.FollowedTable.State;
-import zgrid.Request.Kind;
 
 /** Updates a followed table from a watch, on a thread of its own. Times are in milliseconds. */
 final class Follower<K, V> {
     private static final long WAIT = 1500; // How long the server holds a poll when nothing changes
     private static final long POLL_LIMIT = WAIT + 750; // The wait starts again whenever the client changes members
-    private static final long PROBE_AFTER = 2500;
     private static final long PROOF_AGE = 1800; // A router notices a silent partition only after some time
     private static final long STALE_AFTER = 4800;
     private static final int UNDECODABLE_MAX = 1000; // Beyond this, such errors do not wait for the end of their commit
@@ -49,8 +47,6 @@ final class Follower<K, V> {
     private volatile Thread thread; // null until it has started
     private long reachedAt = -Machine.NEVER; // When the last request that every partition answered was sent
     private long overdueAt = Sockets.now() + Retries.START_WAIT; // When being stale has to be explained
-    private long caughtUpAt; // When the last request that left no changes behind was sent
-    private Request probe;
     private boolean pollWasLate; // The next one must not wait
 
     Follower(FollowBuilder<K, V> chosen) {
@@ -95,7 +91,6 @@ final class Follower<K, V> {
 
     /** Reads the clock itself, because a program that has been paused may run before the timer does. */
     synchronized State state() {
-        takeProbe();
         if (!isOver() && Sockets.now() >= overdueAt) {
             retries.overdue("CHANGES", "the table has not caught up for 5 s; a partition is unreachable, or the "
                 + "program or its callback is too slow", grid.sockets.connectionFailure());
@@ -227,16 +222,12 @@ final class Follower<K, V> {
             commit = newCommit(true);
         }
         feed.accept(request.value);
-        if (flags.containsKey("rows") && !feed.marksCommits()) { // Older releases ignore the option.
-            release();
-            throw Release.tooOld(Call.describe(request), Release.WITH_TABLES, Status.BADOP);
-        }
         retries.progressed();
         if (opening) return;
         applyReply();
-        if (isOver() || commit != null || !feed.isCurrent()) return;
-        caughtUp(feed.isReachable(), sent);
-        if (!feed.isReachable() || round == null) return;
+        if (isOver() || commit != null || !feed.isCurrent() || !feed.isReachable()) return;
+        confirm(sent);
+        if (round == null) return;
         syncsDone = round.covers;
         round = null;
         states.signal();
@@ -283,19 +274,10 @@ final class Follower<K, V> {
         if (!isOver()) Threads.call(callback, argument);
     }
 
-    /** On a busy map, servers before release 0.6 never prove that all partitions answer, so SIZE has to. */
-    private synchronized void caughtUp(boolean reachable, long sent) {
+    /** Records that all partitions have answered the request that was sent at this time. */
+    private synchronized void confirm(long sent) {
         long now = Sockets.now();
-        caughtUpAt = sent;
-        takeProbe();
-        if (reachable) reachedAt = Math.max(reachedAt, Math.min(sent, now - PROOF_AGE));
-        else if (probe == null && now - reachedAt >= PROBE_AFTER) {
-            Request size = new Request(Kind.READ, -1, "SIZE", operations.name());
-            size.unordered = true;
-            size.timeout = grid.background.timeout;
-            grid.sockets.post(size);
-            probe = size;
-        }
+        reachedAt = Math.max(reachedAt, Math.min(sent, now - PROOF_AGE));
         if (now >= staleAt() || isOver()) return;
         overdueAt = staleAt();
         task.wakeAt(overdueAt);
@@ -303,15 +285,8 @@ final class Follower<K, V> {
         states.set(State.SYNCED);
     }
 
-    private void takeProbe() {
-        if (probe == null || !probe.isTold()) return;
-        if (probe.status == Status.OK) reachedAt = Math.max(reachedAt, probe.askedAt);
-        probe = null;
-        if (states.current() == State.SYNCED) overdueAt = staleAt();
-    }
-
     private long staleAt() {
-        return Math.min(caughtUpAt, reachedAt) + STALE_AFTER;
+        return reachedAt + STALE_AFTER;
     }
 
     private synchronized void end(State state) {

@@ -82,8 +82,7 @@ public abstract class GridCollection<V> {
         Object[] words = wordsOf(command, arguments);
         boolean reads = QUERIES.contains(words[0]);
         Long ttl = reads ? null : map.px();
-        Map<String, Object> options = Pack.options("px", ttl, "fence", map.fence(),
-            "must", Release.requiredIf(ttl != null));
+        Map<String, Object> options = Pack.options("px", ttl, "fence", map.fence());
         return new Call<>(map.request(reads ? Kind.READ : Kind.WRITE, Wire.slotOf(key), reads ? "QUERY" : "UPDATE",
             map.name(), key, words, options), reply -> Call.check(reply).value);
     }

@@ -368,8 +368,7 @@ public final class GridMap<K, V> extends AbstractMap<K, V> implements Concurrent
 
     /**
      * Creates a table whose rows live as long as this program renews it, and which replaces whatever the key held. To
-     * others it is a read-only hash. The rules of {@link #keep(Object, Object, Duration)} apply, and the servers need
-     * release 0.7.
+     * others it is a read-only hash. The rules of {@link #keep(Object, Object, Duration)} apply.
      */
     public OwnedTable<K, V> own(K key, Duration ttl) {
         return own(key, new KeepOptions().ttl(ttl));

@@ -97,7 +97,6 @@ public final class GridQueue<V> implements Iterable<Job<V>> {
         for (long wanted = count; total < wanted;) {
             Request request = request(Kind.WRITE, "REQUEUE", null,
                 Map.of("count", Math.min(wanted - total, Integer.MAX_VALUE)));
-            request.needsLevel5 = true;
             Object[] counts = (Object[]) Call.check(sockets().ask(request)).value;
             if ((Long) counts[0] == 0) break;
             total += (Long) counts[0];
@@ -128,7 +127,7 @@ public final class GridQueue<V> implements Iterable<Job<V>> {
 
     Request takeRequest() {
         return request(Kind.WRITE, "TAKE", null,
-            Pack.options("px", lease, "attempts", maxAttempts, "must", Release.requiredIf(maxAttempts != null)));
+            Pack.options("px", lease, "attempts", maxAttempts));
     }
 
     private Call<Long> command(Kind kind, String op, Object[] words, Map<String, Object> options) {
@@ -144,7 +143,7 @@ public final class GridQueue<V> implements Iterable<Job<V>> {
         List<Object> words = new ArrayList<>(List.of("RPUSH"));
         for (V value : values) words.add(Operations.encode(operations.values(), value));
         return words.size() == 1 ? counting() : command(Kind.WRITE, "UPDATE", words.toArray(),
-            Pack.options("queue", true, "delay", time, "must", Release.requiredIf(time != null)));
+            Pack.options("queue", true, "delay", time));
     }
 
     private Call<QueueStats> inspecting() {

@@ -69,7 +69,7 @@ public final class Job<V> implements AutoCloseable {
         return attempts;
     }
 
-    /** Why a job from {@link GridQueue#dead} failed, or null for other jobs and before release 0.5. */
+    /** Why a job from {@link GridQueue#dead} failed, or null for other jobs. */
     public String reason() {
         return reason;
     }
@@ -131,15 +131,14 @@ public final class Job<V> implements AutoCloseable {
         }
     }
 
-    /** A release on the client's own initiative, which omits the reason if the cluster cannot store it. */
+    /** A release on the client's own initiative. */
     Call<Boolean> failing(String why) {
-        return releasing(Duration.ZERO, queue.sockets().machine.level >= Release.LEVEL_5 ? why : null);
+        return releasing(Duration.ZERO, why);
     }
 
     private Call<Boolean> call(String why, Map<String, Object> options) {
         Object value = why == null ? receipt : new Object[] {receipt, truncate(why)};
         Request request = queue.request(Kind.WRITE, "ACK", value, options).asUpkeep();
-        request.needsLevel5 = why != null;
         if (request.timeout == 0 && !options.containsKey("release"))
             request.timeout = Math.max(queue.sockets().machine.timeout, ACK_TIMEOUT);
         return new Call<>(request, reply -> {
@@ -169,7 +168,7 @@ public final class Job<V> implements AutoCloseable {
 
     private Call<Boolean> releasing(Duration delay, String why) {
         Long time = GridQueue.delayOf(delay);
-        return finishing(why, Pack.options("release", true, "delay", time, "must", Release.requiredIf(time != null)));
+        return finishing(why, Pack.options("release", true, "delay", time));
     }
 
     private Call<Boolean> extending(Duration lease) {

@@ -18,8 +18,7 @@ public final class KeepOptions {
 
     /**
      * Takes the key only if it is free, and otherwise ends as FAILED with {@link ZgridException.NameTaken}. After a
-     * lapse, the entry gets a new token, or ends as REPLACED if the key is taken. This needs release 0.7 on the
-     * servers.
+     * lapse, the entry gets a new token, or ends as REPLACED if the key is taken.
      */
     public KeepOptions ifFree() {
         ifFree = true;

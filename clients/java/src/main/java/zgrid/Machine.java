@@ -61,7 +61,6 @@ final class Machine {
     Runnable onConnect = () -> { }; // It has found a router after it had none, or has adopted another cluster
     Link router;
     long epoch;
-    volatile long level; // The cluster's format level, or 0 before release 0.5
     long now; // As the front end said last
     long refusedFrom = NEVER; // Since when the router only refuses
     long refusedFor = 1000;
@@ -77,7 +76,7 @@ final class Machine {
     private final KeyOrder order = new KeyOrder(this::takeTurn);
     private final int[] inFlight = new int[1 << 14]; // Requests by slot, except those that the server parks
     private boolean closing;
-    private boolean hasRuns;
+    boolean hasRuns = true; // Requests carry the option "after". The scenarios that all clients share turn this off
     private Link[] owners = {}; // By partition
     private int older; // Tables in a row that were older than this one
     private Long clockOffset; // The cluster's time minus `now`, or null if it has no AP maps
@@ -305,7 +304,7 @@ final class Machine {
     /** Sends a request that was held, together with the commits behind it if they can be combined. */
     private void takeTurn(Request request, Request previous) {
         if (request.batch != null || losers.absorb(request, previous, lastId)) return;
-        Request next = level >= Release.LEVEL_5 ? CommitBatch.startingWith(request, order) : request;
+        Request next = CommitBatch.startingWith(request, order);
         if (next != request) number(next);
         place(next);
     }
@@ -445,7 +444,6 @@ final class Machine {
         request.state = State.DONE;
         known(request).remove(request.id);
         request.status = status;
-        request.level = level;
         if (request.progress != null) request.progress.note(status, now);
         onDone.accept(request);
         if (request.members != null) {
@@ -793,6 +791,9 @@ final class Machine {
         else if (search.mismatch() != null) {
             status = Status.CLUSTER_MISMATCH;
             request.cause = search.mismatch();
+        } else if (search.foundTooOld()) {
+            status = Status.BADOP;
+            request.cause = search.cause();
         } else if (request.refused == Status.UNAVAILABLE || request.refused == Status.BUSY
             || request.refused == Status.TRYAGAIN) status = request.refused;
         else if (router == null) {
@@ -874,7 +875,6 @@ final class Machine {
     /** Takes limits and session from the router's HELLO: each has another one. The second is for locks. */
     private void takeHello(Map<?, ?> hello) {
         clusterName.adopt(hello);
-        level = hello.get("level") instanceof Long reported ? reported : 0;
         clockOffset = hello.get("clock") instanceof Long clock ? Long.valueOf(clock - now) : null;
         isolated = hello.containsKey("isolated");
         if (isolated) {
@@ -886,7 +886,6 @@ final class Machine {
         windowBytes = (Long) limits[1];
         batch = Math.min((Long) hello.get("batch"), BATCH);
         frameMax = (Long) hello.get("frame");
-        hasRuns = Runs.areSupportedBy(hello);
         long its = hello.get("era") instanceof Long number ? number : 0;
         Session given = new Session(hello);
         if (session == null || its > era) {

@@ -117,7 +117,7 @@ record Operations<K, V>(Grid grid, String name, Codec<K> keys, Codec<V> values, 
             reply -> Call.check(reply, Status.EXISTS).status == Status.OK);
     }
 
-    /** Reads a key. If it is missing, the reply's version is a ticket for storeLoaded, or 0 if there are no tickets. */
+    /** Reads a key. If it is missing, the reply's version is a ticket for storeLoaded. */
     Call<Request> beginLoad(byte[] key) {
         grid.near.forget(name, key);
         return new Call<>(request(Kind.READ, Wire.slotOf(key), "GET", name, key, null,
@@ -126,10 +126,9 @@ record Operations<K, V>(Grid grid, String name, Codec<K> keys, Codec<V> values, 
 
     /** Gives the value that is stored afterward, or null if the key was stored or deleted since the ticket. */
     Call<byte[]> storeLoaded(K key, byte[] data, long ticket) {
-        Map<String, Object> options = ticket >= 0 ? Pack.options("px", px, "fence", fence, "nx", true, "get", true)
-            : Pack.options("px", px, "fence", fence, "load", true, "ifversion", Pack.unsigned(ticket));
-        return write("PUT", key, data, options, reply -> unlessOther(reply) ? data
-            : reply.status == Status.EXISTS ? (byte[]) reply.value : null);
+        return write("PUT", key, data,
+            Pack.options("px", px, "fence", fence, "load", true, "ifversion", Pack.unsigned(ticket)),
+            reply -> unlessOther(reply) ? data : null);
     }
 
     Call<V> exchange(K key, V value) {
@@ -164,10 +163,10 @@ record Operations<K, V>(Grid grid, String name, Codec<K> keys, Codec<V> values, 
         return write("GETDEL", key, null, Pack.options("fence", fence), this::value);
     }
 
-    /** initialTtl applies only to a new entry, and may be null. An older server must refuse it, not ignore it. */
+    /** initialTtl applies only to a new entry, and may be null. */
     private Map<String, Object> counting(Duration initialTtl) {
         return initialTtl == null ? times() : Pack.options("px", milliseconds(initialTtl, "ttl"), "fence", fence,
-            "newttl", true, "must", new Object[] {"newttl"});
+            "newttl", true);
     }
 
     Call<Long> increment(K key, long amount, Duration initialTtl) {

@@ -33,8 +33,7 @@ final class Request {
     boolean unordered; // It never waits for the client's other requests, and they never wait for it
     boolean blocking; // Its thread waits for it, and so makes no later request that it could be reordered with
     Integer readHash; // The hash of its map and key while KeyOrder counts it as an unanswered read
-    boolean needsLevel5; // It uses a feature of release 0.5
-    long level; // The cluster's format level when it finished, or 0 before release 0.5
+    boolean computes; // It previews or commits writes that only the server can evaluate
     CommitBatch.Contents combinable; // null unless it is a commit that may join a batch
     long sentAfter; // The requests up to this sequence number had been made before this commit was sent
     int batchMax = CommitBatch.MEMBERS_MAX; // The size limit of a batch that begins with it

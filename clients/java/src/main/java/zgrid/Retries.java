@@ -62,6 +62,7 @@ final class Retries {
         int status = switch (cause.kind()) {
             case WRONG_CLUSTER -> Status.CLUSTER_MISMATCH;
             case LOGIN_REFUSED -> Status.DENIED;
+            case TOO_OLD -> Status.BADOP;
             default -> Status.UNAVAILABLE;
         };
         return ZgridException.from(status, what, cause);

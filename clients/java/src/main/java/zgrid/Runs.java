@@ -15,11 +15,6 @@ final class Runs {
 
     private final Map<Place, Request> lastWrites = new HashMap<>();
 
-    /** Whether the server that sent this HELLO knows the option. */
-    static boolean areSupportedBy(Map<?, ?> hello) {
-        return hello.get("server") instanceof String name && !name.matches("\\D*0\\.[0-3]\\..*");
-    }
-
     /** Whether a write must wait for a reply, because "after" cannot name a write of another session. */
     boolean blocks(Request request) {
         if (request.guard == null || request.parks() || lastWrites.isEmpty()) return false;

@@ -217,10 +217,11 @@ final class Search {
         if (!configured.contains(endpoint)) causes.remove(endpoint);
     }
 
-    /** Whether waiting is pointless, because no server knows the user or a new client has found the wrong cluster. */
+    /** Whether waiting is pointless, because every server is too old, rejects the user, or is the wrong one. */
     boolean denied() {
         return machine.router == null && configured.stream().map(this::kindAt)
-            .allMatch(kind -> kind == Cause.Kind.LOGIN_REFUSED || cluster == null && kind == Cause.Kind.WRONG_CLUSTER);
+            .allMatch(kind -> kind == Cause.Kind.LOGIN_REFUSED || kind == Cause.Kind.TOO_OLD
+                || cluster == null && kind == Cause.Kind.WRONG_CLUSTER);
     }
 
     private Cause.Kind kindAt(String endpoint) {
@@ -237,11 +238,16 @@ final class Search {
         return causes.values().stream().filter(one -> one.kind() == Cause.Kind.WRONG_CLUSTER).findFirst().orElse(null);
     }
 
+    boolean foundTooOld() {
+        return machine.router == null && hasCause(Cause.Kind.TOO_OLD);
+    }
+
     /** Why there is no router, or null if there is one. */
     Cause failure() {
         if (machine.router != null) return null;
         Cause mismatch = mismatch();
         if (mismatch != null) return mismatch;
+        if (foundTooOld()) return new Cause(cause().text(), Cause.Kind.TOO_OLD);
         return hasCause(Cause.Kind.LOGIN_REFUSED) ? new Cause(cause().text(), Cause.Kind.LOGIN_REFUSED) : cause();
     }
 

@@ -12,12 +12,11 @@ final class Session {
     private final byte[] head;
     private final int partitions;
     private final BitSet written = new BitSet(); // By partition
-    private boolean canEnd;
+    private boolean canEnd = true;
 
     Session(Map<?, ?> hello) {
         name = (byte[]) hello.get("session");
         partitions = hello.get("partitions") instanceof Long count ? Math.clamp(count, 1, 1 << 14) : 1;
-        canEnd = hello.get("bye") instanceof Long flag && flag != 0;
         head = Pack.record("WITH", null, null, null, Pack.options("session", name, "ack", 1L << 32));
         Pack.setId(head, 1);
     }

@@ -126,7 +126,7 @@ public final class Step {
         return "PUT".equals(op) || "DEL".equals(op);
     }
 
-    private boolean needsLevel5() {
+    private boolean isComputed() {
         return op != null && !isGet() && !overwrites() && !usesQueue();
     }
 
@@ -138,7 +138,7 @@ public final class Step {
         List<Step> steps = new ArrayList<>(earlier);
         steps.add(isGet() ? new Step(op, name, 0, null, null) : this);
         Request request = map.request(Kind.READ, slot, "PREVIEW", name.map(), name.key(), encode(steps));
-        request.needsLevel5 = true;
+        request.computes = true;
         return request;
     }
 
@@ -157,12 +157,11 @@ public final class Step {
 
     /** Like {@link #request}, but the jobs that it acknowledges are not informed. */
     static Request transact(Long timeout, Long token, Long ticket, Collection<Step> steps) {
-        Map<String, Object> options = Pack.options("fence", token, "ticket", ticket,
-            "must", Release.requiredIf(token != null || steps.stream().anyMatch(Step::usesQueue)));
+        Map<String, Object> options = Pack.options("fence", token, "ticket", ticket);
         Object[] value = encode(steps);
         Request request = options == null ? Request.within(timeout, Kind.READ, -1, "TRANSACT", null, null, value)
             : Request.within(timeout, Kind.READ, -1, "TRANSACT", null, null, value, options);
-        request.needsLevel5 = steps.stream().anyMatch(Step::needsLevel5);
+        request.computes = steps.stream().anyMatch(Step::isComputed);
         return request;
     }
 

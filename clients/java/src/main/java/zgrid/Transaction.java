@@ -32,7 +32,6 @@ public final class Transaction {
     private final Map<Near.Name, Long> reads = new LinkedHashMap<>(); // The versions that become conditions
     private final Map<Near.Name, Versioned<byte[]>> entries = new LinkedHashMap<>(); // The results of plain reads
     private final WriteBuffer writes = new WriteBuffer();
-    private long level; // The cluster's format level
     private boolean conflicted; // Two reads of one key have seen different versions
     private boolean separate; // Some key was not in fetched, and was read at another moment
     private ZgridException failure; // A read has failed. This prevents the commit even if the function catches it
@@ -121,7 +120,7 @@ public final class Transaction {
             long duration = Sockets.now() - began;
             previous = attempt.entries.keySet();
             claim.release();
-            if (claim.isDue(conflicts, attempt.level) && claim.acquire(attempt.reads.keySet(), duration, deadline))
+            if (claim.isDue(conflicts) && claim.acquire(attempt.reads.keySet(), duration, deadline))
                 continue;
             long pause = conflicts > PATIENT_CONFLICTS && conflicts % BURST != 0 ? PAUSE_MIN : backoff;
             LockSupport.parkNanos(ThreadLocalRandom.current().nextLong(pause / 2, pause));
@@ -132,7 +131,7 @@ public final class Transaction {
         request.notAfter = deadline;
         request.optimistic = true;
         request.unordered = claim.ticket() != null; // The client's earlier requests may be waiting for this claim
-        if (Sockets.now() < deadline) level = transport.apply(request).level;
+        if (Sockets.now() < deadline) transport.apply(request);
         else {
             request.status = Status.TIMEOUT;
             request.tell();
@@ -220,7 +219,7 @@ public final class Transaction {
         if (reply.status == Status.OK || reply.status == Status.NOTFOUND && step.isGet()) return reply;
         ZgridException fault = Call.failure(reply);
         //  A buffered write, such as one to a list index, may fail only because what was read earlier has changed.
-        if (reply.needsLevel5 && !fault.isTransient() && !reads.isEmpty()
+        if (reply.computes && !fault.isTransient() && !reads.isEmpty()
             && send(List.of(), null).status == Status.MISMATCH) conflicted = true;
         else failure = fault;
         throw fault;

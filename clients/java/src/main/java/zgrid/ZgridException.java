@@ -3,6 +3,7 @@ package zgrid;
 
 /** The base of all errors of zgrid. Each class says whether the cluster has done what it was asked for. */
 public class ZgridException extends RuntimeException {
+    static final String UPGRADE_ADVICE = "upgrade all members, then run `zgrid upgrade finish`";
     private static final long serialVersionUID = 1;
 
     /** The number of the protocol; -1 if no server was involved. */
@@ -132,7 +133,7 @@ public class ZgridException extends RuntimeException {
         }
     }
 
-    /** The call needs a newer release of the server, which the message names. Nothing was changed. */
+    /** The servers do not support this client or request, or an upgrade is unfinished. Nothing was changed. */
     public static class ServerTooOld extends Refused {
         private static final long serialVersionUID = 1;
 
@@ -244,6 +245,7 @@ public class ZgridException extends RuntimeException {
             case Status.LOCKED -> new Locked(text, status);
             case Status.CURSOR_EXPIRED -> new CursorExpired(text, status);
             case Status.REPLACED -> new Replaced(text, status);
+            case Status.BADOP -> new ServerTooOld(text, status);
             case Status.CLOSED -> new Closed(what + ": the client is closed");
             default -> new Refused(text, status);
         };
@@ -264,6 +266,7 @@ public class ZgridException extends RuntimeException {
             case Status.LOCKED -> "the lock is already held";
             case Status.CURSOR_EXPIRED -> "the changes after the cursor are no longer kept; open a new watch";
             case Status.REPLACED -> "a newer owner or another write has replaced the kept entry";
+            case Status.BADOP -> "the server does not support this request; " + UPGRADE_ADVICE;
             default -> "refused by the server";
         };
     }

@@ -85,9 +85,10 @@ public final class CasesTest {
         for (String prefix : List.of("", "feature_"))
             each((List<?>) cases.get(prefix + "errors"), one -> error(list(one)));
         for (String prefix : List.of("", "feature_", "queue_"))
-            each((List<?>) cases.get(prefix + "scenarios"), one -> play((Map<?, ?>) one, list(cases.get("scenarios"))));
+            each((List<?>) cases.get(prefix + "scenarios"),
+                one -> play((Map<?, ?>) one, list(cases.get("scenarios")), false));
         List<?> pipelines = list(cases.get("pipeline_scenarios"));
-        each(pipelines, one -> play((Map<?, ?>) one, pipelines));
+        each(pipelines, one -> play((Map<?, ?>) one, pipelines, true));
         for (String prefix : List.of("", "collection_"))
             each((List<?>) cases.get(prefix + "cursors"), one -> FeatureCases.cursor((Map<?, ?>) one));
         for (String prefix : List.of("", "queue_"))
@@ -242,11 +243,11 @@ public final class CasesTest {
     }
 
     /** Each scenario also runs with a clock and request IDs that start just below 2^31 and 2^32. */
-    private static void play(Map<?, ?> scenario, List<?> all) {
-        for (long start : new long[] {0, (1L << 31) - 7, (1L << 32) - 7}) play(scenario, all, start);
+    private static void play(Map<?, ?> scenario, List<?> all, boolean pipelines) {
+        for (long start : new long[] {0, (1L << 31) - 7, (1L << 32) - 7}) play(scenario, all, start, pipelines);
     }
 
-    private static void play(Map<?, ?> scenario, List<?> all, long start) {
+    private static void play(Map<?, ?> scenario, List<?> all, long start, boolean pipelines) {
         List<Object> steps = new ArrayList<>();
         for (Object one : all) {
             Map<?, ?> other = (Map<?, ?>) one;
@@ -255,6 +256,7 @@ public final class CasesTest {
         steps.addAll(list(scenario.get("steps")));
         Player player = new Player();
         player.now = start;
+        player.pipelines = pipelines;
         for (int at = 0; at < steps.size(); at++) {
             try {
                 player.step((Map<?, ?>) steps.get(at));
@@ -296,6 +298,7 @@ public final class CasesTest {
     /** A client without sockets, and its time. */
     private static final class Player {
         private long now;
+        private boolean pipelines;
         private Machine machine;
         private List<String> servers = List.of("tcp://a:3320");
         private final Map<String, Object> ids = new LinkedHashMap<>();
@@ -380,6 +383,7 @@ public final class CasesTest {
                 machine.onInvalidate = near::invalidated;
                 machine.onDone = near::done;
                 machine.lastId += now;
+                machine.hasRuns = pipelines;
                 near.use();
             }
             if (step.get("ask") instanceof String name) ask(name, list(step.get("record")), (Long) step.get("timeout"));

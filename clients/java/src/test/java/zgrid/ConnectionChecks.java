@@ -130,7 +130,7 @@ final class ConnectionChecks {
             machine.receive(link, CasesTest.READY, 0);
             machine.flush(0);
             same(Request.State.QUEUED, read.state);
-            byte[] hello = Pack.record(Status.OK, Map.of("cluster_name", name));
+            byte[] hello = Pack.record(Status.OK, Map.of("cluster_name", name, "level", 7L));
             Pack.setId(hello, machine.lastId);
             machine.receive(link, Wire.frame(Wire.SIGNATURE, hello), 0);
             machine.flush(0);

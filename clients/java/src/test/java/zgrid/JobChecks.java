@@ -113,10 +113,6 @@ final class JobChecks {
         check(reasonOfUndecodable(grid).startsWith("CodecError: "), "the reason is not the decoding error");
     }
 
-    static void undecodableOnOldServer(Grid grid) throws Exception {
-        same(null, reasonOfUndecodable(grid));
-    }
-
     private static void closing(Grid grid) throws Exception {
         Grid leaving = Lifecycle.connect();
         for (Job<String> job : withOneJob(leaving, "leaving", HOUR)) {

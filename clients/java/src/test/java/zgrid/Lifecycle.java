@@ -25,7 +25,7 @@ import java.util.concurrent.locks.Lock;
 import java.util.function.Function;
 
 /**
- * What a service needs from start to shutdown. Usage: Lifecycle ENDPOINT [OLDER-RELEASE]. check_client_java.py carries
+ * What a service needs from start to shutdown. Usage: Lifecycle ENDPOINT. check_client_java.py carries
  * out the lines "pause", "resume", "restart" and "become NAME" on the server, and answers each with a line.
  */
 final class Lifecycle {
@@ -46,25 +46,17 @@ final class Lifecycle {
         url = arguments[0].replace("tcp:", "zgrid:") + "/?codec=text&timeout=";
         List<Check> checks = new ArrayList<>(List.of(Lifecycle::hashesAndLists, Lifecycle::sets,
             Lifecycle::ordering, Lifecycle::sharedLoads, Lifecycle::closing));
-        if (arguments.length > 1) {
-            if (arguments[1].equals("0.3")) checks.add(Lifecycle::oldServer);
-            else checks.add(JobChecks::undecodableOnOldServer);
-            checks.add(TransactionChecks::oldServer);
-            checks.add(RegistryChecks::oldServer);
-            checks.add(TableChecks::oldServer);
-        } else {
-            checks.addAll(List.of(Lifecycle::example, Lifecycle::retries, Lifecycle::acknowledging,
-                Lifecycle::unseenJobs, Lifecycle::collectionOptions, Lifecycle::deleteDuringLoad, Lifecycle::cursors,
-                Lifecycle::outage, Lifecycle::restart));
-            checks.addAll(TransactionChecks.ALL);
-            checks.addAll(JobChecks.ALL);
-            checks.addAll(ConnectionChecks.ALL);
-            checks.addAll(RegistryChecks.ALL);
-            checks.addAll(TableLogicChecks.ALL);
-            checks.addAll(TableChecks.ALL);
-            checks.addAll(BackgroundChecks.ALL);
-            checks.addAll(BulkChecks.ALL);
-        }
+        checks.addAll(List.of(Lifecycle::example, Lifecycle::retries, Lifecycle::acknowledging,
+            Lifecycle::unseenJobs, Lifecycle::collectionOptions, Lifecycle::deleteDuringLoad, Lifecycle::cursors,
+            Lifecycle::outage, Lifecycle::restart));
+        checks.addAll(TransactionChecks.ALL);
+        checks.addAll(JobChecks.ALL);
+        checks.addAll(ConnectionChecks.ALL);
+        checks.addAll(RegistryChecks.ALL);
+        checks.addAll(TableLogicChecks.ALL);
+        checks.addAll(TableChecks.ALL);
+        checks.addAll(BackgroundChecks.ALL);
+        checks.addAll(BulkChecks.ALL);
         int failed = 0;
         for (Check one : checks) {
             try (Grid grid = connect()) {
@@ -358,20 +350,5 @@ final class Lifecycle {
         fails(ZgridException.SnapshotRequired.class, () -> watch.poll(PATIENCE));
         grid.election("restart", new ElectionOptions().identity("new"));
         same("new", observer.poll(PATIENCE).identity());
-    }
-
-    private static void oldServer(Grid grid) throws Exception {
-        GridQueue<String> jobs = grid.queue("old");
-        Watch<String, Object> watch = grid.map("default").watch().key("old").open();
-        jobs.push("x");
-        Job<String> job = jobs.take();
-        List<Callable<?>> calls = List.of(jobs::stats, jobs.withMaxAttempts(1)::take, () -> jobs.push("y", HOUR),
-            () -> job.release(HOUR), () -> grid.commit(job.thenAck()), () -> grid.commit(jobs.thenPush("y")),
-            () -> grid.commit(new TransactionOptions().fence(1), grid.map("old").thenSet("k", "v")),
-            () -> grid.map("old").withTtl(HOUR).list("k").addLast("v"));
-        for (Callable<?> call : calls)
-            check(fails(ZgridException.ServerTooOld.class, call).getMessage().contains("0.4"), "no release is named");
-        same(List.of(0L, 0, true, "old"),
-            List.of(jobs.size(), grid.map("old").size(), job.ack(), watch.poll(PATIENCE).key()));
     }
 }

@@ -39,14 +39,6 @@ final class RegistryChecks {
         return change -> events.add(change.kind() + " " + change.key() + " " + change.value());
     }
 
-    static void oldServer(Grid grid) {
-        try (KeptEntry<String> entry = grid.map("kept", Codec.TEXT).keep("a", "1")) {
-            check(fails(ZgridException.ServerTooOld.class, () -> entry.awaitUp(PATIENCE)).getMessage().contains("0.6"),
-                "the error does not name the release");
-            same(KeptEntry.State.DOWN, entry.state());
-        }
-    }
-
     private static void ownership(Grid grid) throws Exception {
         GridMap<String, String> map = grid.map("owners");
         KeptEntry<String> older = map.keep("a", "1", SECOND);

@@ -53,20 +53,6 @@ final class TableChecks {
         return Set.copyOf(commits.poll(PATIENCE.toSeconds(), TimeUnit.SECONDS).stream().map(String::valueOf).toList());
     }
 
-    static void oldServer(Grid grid) throws Exception {
-        GridMap<String, String> map = grid.map("old tables");
-        try (OwnedTable<String, String> owned = map.own("a");
-            KeptEntry<String> entry = map.keep("b", "1", ifFree());
-            FollowedTable<String, String> table = map.follow().rows().open()) {
-            for (Callable<?> call : List.<Callable<?>>of(() -> owned.awaitUp(PATIENCE), () -> entry.awaitUp(PATIENCE),
-                () -> table.sync(PATIENCE), () -> map.claim(List.of("c"), "1", HOUR)))
-                check(fails(ZgridException.ServerTooOld.class, call).getMessage().contains("0.7"),
-                    "the error does not name the release");
-            same(List.of(KeptEntry.State.DOWN, KeptEntry.State.DOWN), List.of(owned.state(), entry.state()));
-        }
-        sync(grid);
-    }
-
     private static void sync(Grid grid) throws Exception {
         GridMap<String, String> map = grid.map("sync");
         CompletableFuture<FollowedTable<String, String>> opened = new CompletableFuture<>();

@@ -9,12 +9,10 @@ import static zgrid.Lifecycle.server;
 import static zgrid.Server.fails;
 import static zgrid.Server.same;
 
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
@@ -258,21 +256,5 @@ final class TransactionChecks {
         byte[] reply = Pack.record(status);
         Pack.setId(reply, request.id);
         machine.receive(machine.router, Wire.frame(Wire.SIGNATURE, reply), 0);
-    }
-
-    static void oldServer(Grid grid) throws Exception {
-        GridQueue<Object> jobs = grid.queue("too old").withRenewal();
-        jobs.push("x");
-        Job<Object> job = jobs.take();
-        TransactionOptions fenced = new TransactionOptions().fence(grid.lock("too old").fence());
-        List<Callable<?>> calls = List.of(jobs::requeueDead, () -> job.release(Duration.ZERO, "why"),
-            () -> grid.commit(fenced, grid.map("tx").thenSet("k", "v")), () -> grid.transact(fenced, tx -> null),
-            () -> change(grid, map -> map.add("k", 1)), () -> change(grid, map -> map.list("k").addLast("v")),
-            () -> change(grid, map -> map.list("k").pollFirst()));
-        for (Callable<?> call : calls)
-            check(fails(ZgridException.ServerTooOld.class, call).getMessage().contains("0.5"), "no release is named");
-        job.close();
-        same(List.of(0, 1L), List.of(grid.map("tx").size(), jobs.size()));
-        collectionConflicts(grid);
     }
 }
