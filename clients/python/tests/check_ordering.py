@@ -76,7 +76,7 @@ class Batches(unittest.TestCase):
         self.commit()
 
     def commit(self, *writes: Any, conditions: Any = (), fence: Any = None) -> Request:
-        requests, _ = commit_plan(self.machine.identity, conditions, [("INCR", "m", b"n", 1), *writes], fence)
+        requests, _ = commit_plan(conditions, [("INCR", "m", b"n", 1), *writes], fence)
         self.machine.ask(Call(requests), 0)
         return requests[0]
 
