@@ -16,6 +16,7 @@ from client_builds import CLIENTS, build_go, build_java
 from cluster import PATIENCE, check, main, say, wait, zgp
 from toolchains import NODE
 
+LEVEL_MIN = 7
 HELLO = {"protocol": 1, "cluster": "0123456789abcdef", "epoch": 1, "era": 1, "session": bytes(16), "partitions": 1,
          "window": [8192, 1 << 22], "batch": 1024, "frame": 1 << 27}
 
@@ -60,7 +61,7 @@ def check_program(name: str, command: list[str], hello: dict[str, Any]) -> None:
 def scenario() -> None:
     with tempfile.TemporaryDirectory() as folder:
         for name, command in programs(folder):
-            for hello in HELLO, {**HELLO, "level": 6}:
+            for hello in HELLO, {**HELLO, "level": LEVEL_MIN - 1}:
                 check_program(name, command, hello)
             say(f"the {name} client rejects the server")
 
