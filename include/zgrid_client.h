@@ -17,15 +17,14 @@
     write is executed only once, however often it is sent. If the deadline ends a call, the status says
     what is known: ZGRID_MAYBE only if a write was sent and its outcome is unknown.
 
-    If a write is retried after a lost reply, the server may no longer have the value that it returned (for
-    example, servers up to release 0.6 keep only 64 KiB). The call then ends with ZGRID_MAYBE, although the
-    write was executed. A blocking call that passes NULL for that value gets the original status instead.
+    If a write is retried after a lost reply, the server may no longer have the value that it returned. The
+    call then ends with ZGRID_MAYBE, although the write was executed. A blocking call that passes NULL for
+    that value gets the original status instead.
 
     Operations on one key, including transactions, take effect in the order in which they were started on
     the handle, even if a server rejects one and it is retried. The exceptions are stale reads, writes that
-    end with ZGRID_MAYBE, and retries in AP maps or on servers older than release 0.4. A later write can also
-    overtake a rejected TAKE, ACK or write without a session that was sent in the same message.
-    zgrid_transaction.h describes two more exceptions: unordered commits, and a transaction that keeps losing.
+    end with ZGRID_MAYBE, and retries in AP maps. A later write can also overtake a rejected TAKE, ACK or
+    write without a session that was sent in the same message.
 
     After a fork the child may use the handles that it has inherited, unless another thread was using them at
     that moment. Each connects anew with its first call, under a session of its own and with an empty near
@@ -111,7 +110,8 @@ typedef struct {
 //  Creates a client for the servers at the endpoints, and waits until one of them has answered HELLO; the
 //  others may be down. The caller owns it. Returns ZGRID_OK; ZGRID_MALFORMED if an endpoint or the key file
 //  is invalid; ZGRID_DENIED if the servers want a key, do not know this one, have none, or have another one
-//  than the file names;
+//  than the file names; ZGRID_CLUSTER_MISMATCH if the cluster does not have the expected name, or if its
+//  format level is older than that of the previous release;
 //  ZGRID_TIMEOUT if no server answered within timeout_ms; ZGRID_BUSY if those that answered have no open
 //  files left for another client; ZGRID_NOMEM if this process is out of memory, threads or open files.
 //  *self_p is NULL unless it returned ZGRID_OK; then zgrid_client_error (NULL) has the reason.
@@ -205,7 +205,7 @@ typedef struct {
     int64_t *age_ms; // zgrid_client_get: set to the time since the replying copy last heard from
                      // the owner; -1: the owner replied. NULL: not requested
     int read;        // GET: zgrid_read_t
-    int reserved;    // Ignored. Programs built for release 0.2 have padding here
+    int reserved;    // Padding, which is ignored
     bool ttl_if_new; // INCR family: apply the TTL only if the call creates the counter
     bool watch;      // GET: give a missing key a version too, for zgrid_transaction_require
     const uint64_t *as_of; // QUERY: read this version of a collection. Pointing to 0: keep the present one

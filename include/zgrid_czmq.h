@@ -226,7 +226,7 @@ typedef struct {
     uint32_t lease_ms;     // The lease of each job (0: 30,000)
     uint32_t max_attempts; // As for zgrid_take_counted (0: no limit)
     uint32_t max_jobs;     // How many unfinished jobs you can have at a time (0: 1; at most 1,000)
-    uint32_t reserved;     // Ignored. Programs built for release 0.4 have padding here
+    uint32_t reserved;     // Padding, which is ignored
     bool renew;            // Renew each job's lease, after each third of it, until you finish the job
 } zgrid_worker_options_t;
 

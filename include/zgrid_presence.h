@@ -12,8 +12,7 @@
 
     All of a client's presences share the thread of its renewing locks, and these functions may be called from
     any thread. Destroying the client removes the entries. A forked child can only destroy an inherited
-    presence, which does not affect the entry. Kept entries need a CP map and servers of release 0.6.
-    Owned tables, claims and fences need release 0.7, and get ZGRID_BADOP before that.
+    presence, which does not affect the entry. Kept entries need a CP map.
 */
 #ifndef ZGRID_PRESENCE_H_INCLUDED
 #define ZGRID_PRESENCE_H_INCLUDED
@@ -42,8 +41,7 @@ zgrid_presence_new (zgrid_presence_t **self_p, zgrid_client_t *client, const cha
                     zgrid_bytes_t value, uint32_t ttl_ms);
 
 //  Like zgrid_presence_new, but never displaces another entry. If the key exists, the presence closes with
-//  ZGRID_EXISTS. If its entry lapses and the key is taken meanwhile, it ends as replaced. With servers before
-//  release 0.7, nothing is stored and zgrid_presence_wait returns ZGRID_BADOP.
+//  ZGRID_EXISTS. If its entry lapses and the key is taken meanwhile, it ends as replaced.
 ZGRID_EXPORT ZGRID_CHECKED int
 zgrid_presence_new_if_free (zgrid_presence_t **self_p, zgrid_client_t *client, const char *map,
                             zgrid_bytes_t key, zgrid_bytes_t value, uint32_t ttl_ms);
@@ -67,8 +65,8 @@ zgrid_presence_state (zgrid_presence_t *self);
 //  Waits until the entry is up and all earlier changes to it are stored, for up to timeout_ms or without a
 //  limit if that is -1. Returns ZGRID_OK; ZGRID_TIMEOUT; ZGRID_REPLACED; ZGRID_EXISTS; ZGRID_UNAVAILABLE
 //  after the client was destroyed; ZGRID_TOOBIG if the servers have rejected a new value or row. Until the
-//  entry is first stored, it also returns a rejection such as ZGRID_DENIED, ZGRID_NOT_IN_AP_MODE or
-//  ZGRID_BADOP, although the presence keeps trying.
+//  entry is first stored, it also returns a rejection such as ZGRID_DENIED or ZGRID_NOT_IN_AP_MODE,
+//  although the presence keeps trying.
 ZGRID_EXPORT int
 zgrid_presence_wait (zgrid_presence_t *self, int timeout_ms);
 

@@ -8,12 +8,8 @@
     least once, and a job must be safe to run twice. zgrid_delivery_take renews the lease while you work.
 
     These are blocking calls on a client, with the threading rules and the errors listed in zgrid_client.h.
-    They also return ZGRID_WRONGTYPE if the key holds something other than a list, ZGRID_NOT_IN_AP_MODE for a
-    map in AP mode, and ZGRID_BADOP if the servers are too old or their upgrade is not finished. Pushing needs
-    the `write` permission, and a worker needs both `read` and `write`.
-
-    Delays, attempt limits and statistics need servers of release 0.4. Failure reasons and
-    zgrid_queue_requeue_dead need release 0.5.
+    They also return ZGRID_WRONGTYPE if the key holds something other than a list, and ZGRID_NOT_IN_AP_MODE
+    for a map in AP mode. Pushing needs the `write` permission, and a worker needs both `read` and `write`.
 */
 #ifndef ZGRID_QUEUE_H_INCLUDED
 #define ZGRID_QUEUE_H_INCLUDED

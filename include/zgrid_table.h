@@ -8,8 +8,7 @@
 
     A table changes by whole commits. A commit is one write or one transaction, or several whole ones, so the
     table never shows part of a transaction. Writes that stay within one hash tag arrive in their order, but
-    separate writes to different hash tags have no order. Before release 0.7, a transaction can arrive in
-    parts.
+    separate writes to different hash tags have no order.
 
     Like a watch, a table uses its client's connection and thread, and must be destroyed before the client. It
     is updated only within its own waits, zgrid_client_process and the client's blocking calls, so all reads
@@ -62,7 +61,7 @@ typedef struct {
     uint64_t max_entries;      // The table fails with ZGRID_TOOBIG beyond this (0: 1,000,000)
     uint64_t max_bytes;        // The same for the total size of keys, values and rows (0: 1 GiB)
     zgrid_commit_fn *on_commit; // May be NULL
-    bool rows; // Also follow the rows of hashes and owned tables. Gets ZGRID_BADOP before release 0.7
+    bool rows; // Also follow the rows of hashes and owned tables
 } zgrid_table_options_t;
 
 #define ZGRID_TABLE_OPTIONS_INIT                                                                             \

@@ -15,9 +15,8 @@
     returns that error and changes nothing, so it is enough to check the commit. zgrid_client_error has the
     reason for every error.
 
-    Increments, writes to collections and zgrid_transaction_require_lock need servers of release 0.5 whose
-    upgrade is finished, and otherwise fail with ZGRID_BADOP. If one of these writes cannot be applied, the
-    commit returns ZGRID_WRONGTYPE, ZGRID_OVERFLOW or ZGRID_MALFORMED, and changes nothing.
+    If an increment or a write to a collection cannot be applied, the commit returns ZGRID_WRONGTYPE,
+    ZGRID_OVERFLOW or ZGRID_MALFORMED, and changes nothing.
 
     A transaction uses its client's thread, and must be destroyed before the client.
 */
@@ -97,7 +96,7 @@ zgrid_transaction_command (zgrid_transaction_t *self, const char *map, zgrid_byt
                            zgrid_reply_t *reply);
 
 //  Adds a job to a queue (zgrid_queue.h), which is ready delay_ms after the commit. The transaction cannot
-//  put or delete the queue's key afterward. This and the next two functions need servers of release 0.4.
+//  put or delete the queue's key afterward.
 ZGRID_EXPORT int
 zgrid_transaction_push (zgrid_transaction_t *self, const char *map, zgrid_bytes_t key, zgrid_bytes_t value,
                         uint64_t delay_ms);
@@ -115,8 +114,8 @@ zgrid_transaction_fence (zgrid_transaction_t *self, uint64_t token);
 
 //  Makes the commit fail with ZGRID_FENCED unless the lock is still held with this token, even if the
 //  transaction writes nothing. It needs the `lock` permission, and counts toward the limit for writes. A
-//  transaction can require several locks. The token 0 is ZGRID_MALFORMED. From release 0.7, the fence can
-//  also be that of a kept entry or an owned table; see zgrid_presence_fence.
+//  transaction can require several locks. The token 0 is ZGRID_MALFORMED. The fence can also be that of a
+//  kept entry or an owned table; see zgrid_presence_fence.
 ZGRID_EXPORT int
 zgrid_transaction_require_lock (zgrid_transaction_t *self, zgrid_fence_t fence);
 

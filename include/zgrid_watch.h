@@ -34,7 +34,7 @@ typedef struct {
     uint32_t batch;        // Maximum number of changes in a batch (0: 256; at most 10,000)
     const char *cursor;    // Resume here. The cursor remembers the key, the prefix and the snapshot
     uint32_t heartbeat_ms; // Interval of empty batches while nothing changes (0: 5,000; at most 60,000)
-    uint32_t reserved;     // Unused. Programs that were built for release 0.3 have padding here
+    uint32_t reserved;     // Padding, which is ignored
     bool elements;         // Report what has changed in a collection, and leased jobs. Also set it to resume
 } zgrid_watch_options_t;
 
@@ -74,8 +74,8 @@ zgrid_cursor_expired (int status);
 //  Opens a watch, and waits up to the client's timeout for its first cursor. Every change that commits after
 //  the call returns is delivered. `options` may be NULL, and is copied. Returns ZGRID_OK; ZGRID_MALFORMED for
 //  a cursor that is garbled or belongs to another map; ZGRID_CLUSTER_MISMATCH for a cursor from another
-//  cluster; ZGRID_CURSOR_EXPIRED; ZGRID_NOT_IN_AP_MODE; ZGRID_BADOP if the servers are too old. After an
-//  error, *self_p is NULL and zgrid_client_error has the reason.
+//  cluster; ZGRID_CURSOR_EXPIRED; ZGRID_NOT_IN_AP_MODE. After an error, *self_p is NULL and
+//  zgrid_client_error has the reason.
 ZGRID_EXPORT ZGRID_CHECKED int
 zgrid_watch_new (zgrid_watch_t **self_p, zgrid_client_t *client, const char *map,
                  const zgrid_watch_options_t *options);

@@ -9,7 +9,7 @@
 #include "base/text/args.h"
 #include "data/locks/lock.h"
 
-//  Metadata that a read returns beside the entry; programs of zgrid 0.1.0 have neither field.
+//  Returns `age_ms` and sets *read, or uses their defaults if the caller's struct ends before them.
 static int64_t *
 s_age (const zgrid_options_t *options, int *read)
 {

@@ -41,7 +41,7 @@ s_new (const zgrid_client_options_t *options, context_t *context)
     return self;
 }
 
-//  Fields that another release's options do not have count as not set.
+//  Fields beyond the size of the caller's struct count as not set.
 static bool
 s_options (const zgrid_client_options_t *given, zgrid_client_options_t *options)
 {

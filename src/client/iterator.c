@@ -75,7 +75,7 @@ zgrid_iterator_destroy (zgrid_iterator_t **self_p)
     }
 }
 
-//  Reads a value, which is nil for a collection. It becomes empty, since older programs expect a pointer.
+//  Reads a value, which is nil for a collection. It becomes empty, so that the program always gets a pointer.
 static bool
 s_read_value (mp_reader_t *reader, zgrid_bytes_t *value, bool *is_collection)
 {

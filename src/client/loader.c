@@ -50,7 +50,7 @@ s_get (const load_call_t *self, option_set_t flags)
     return s_call (self, OP_GET, value_nil (), (options_t) { .given = flags });
 }
 
-//  The ticket makes the PUT fail if the key was stored or deleted since. Older servers hand out none.
+//  The ticket makes the PUT fail if the key was stored or deleted since. AP maps hand out none.
 static int
 s_store (const load_call_t *self, bytes_t value, uint64_t ticket)
 {

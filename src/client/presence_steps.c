@@ -219,13 +219,6 @@ static void
 s_handle_failure (presence_steps_t *self, const zgrid_client_t *client, presence_request_t *request,
                   int status, const char *why, uint64_t now)
 {
-    if (status == ZGRID_BADOP && self->rows)
-        why = "owned tables need release 0.7 or later; upgrade all members and run `zgrid upgrade finish`";
-    else if (status == ZGRID_BADOP && self->if_free)
-        why = "keeping an entry only if its key is free needs release 0.7 or later; upgrade the servers and "
-              "run `zgrid upgrade finish`";
-    else if (status == ZGRID_BADOP)
-        why = "kept entries need release 0.6 or later; upgrade the servers and run `zgrid upgrade finish`";
     uint32_t lease_ms = now < self->lapses_at ? self->ttl_ms : 0;
     if (background_classify (status) == FAILURE_FINAL)
         (void) s_end (self, status, why);

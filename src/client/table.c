@@ -1,8 +1,6 @@
 //  table: a followed table. A watch delivers the changes, and a timer notices when they stop arriving.
 //
-//  A reply proves that all partitions have answered if it is empty or has the flag `reachable`. On a busy
-//  map, a server before release 0.6 may never send either, so the table then asks for the map's size, which
-//  also needs every partition.
+//  A reply proves that all partitions have answered if it is empty or has the flag `reachable`.
 //  SPDX-License-Identifier: MPL-2.0
 #include <sys/param.h>
 #include <zgrid_table.h>
@@ -13,7 +11,6 @@
 
 #define S_ENTRIES_MAX 1000000u
 #define S_BYTES_MAX (1u << 30)
-#define S_PROBE_MS 1500u // How long the table goes without such a reply before it probes the partitions
 #define S_TICK_MS 500u
 #define S_NO_MEMORY "this process has no memory for the table"
 
@@ -23,7 +20,7 @@ struct zgrid_table {
     buf_t prefix;
     zgrid_table_options_t options;
     zgrid_watch_t *watch; // NULL until restart_at after an expired cursor or a lack of memory
-    zgrid_future_t *timer, *probe;
+    zgrid_future_t *timer;
     table_rows_t rows;
     table_commit_t commit; // The changes since the end of the last commit
     bool is_synced;
@@ -31,7 +28,7 @@ struct zgrid_table {
     uint64_t wanted_sync, completed_sync; // See watch_request_sync
     uint64_t caught_up_at; // When the last reply without a backlog was current, on background_clock
     uint64_t reached_at;   // When all partitions last answered
-    uint64_t probed_at, restart_at;
+    uint64_t restart_at;
     background_t work;
 };
 
@@ -166,9 +163,10 @@ s_end_commit (zgrid_table_t *self)
 }
 
 static void
-s_apply_commits (zgrid_table_t *self, const zgrid_change_t *changes, size_t count, const uint32_t *ends,
-                 size_t end_count)
+s_apply_commits (zgrid_table_t *self, const zgrid_change_t *changes, size_t count)
 {
+    size_t end_count;
+    const uint32_t *ends = watch_commit_ends (self->watch, &end_count);
     for (size_t at = 0, end = 0; s_can_continue (self) && (at < count || end < end_count);)
         if (end < end_count && ends[end] == at) {
             s_end_commit (self);
@@ -177,31 +175,11 @@ s_apply_commits (zgrid_table_t *self, const zgrid_change_t *changes, size_t coun
             s_stage (self, &changes[at++]);
 }
 
-//  Older servers do not say where commits end. A reply counts as one, except that a key's changes are kept
-//  apart, so that the program still gets each of them.
-static void
-s_apply_reply (zgrid_table_t *self, const zgrid_change_t *changes, size_t count)
-{
-    for (size_t at = 0; s_can_continue (self) && at < count; at++) {
-        if (!self->commit.is_snapshot && table_rows_find (&self->commit.staged, changes[at].key))
-            s_end_commit (self);
-        if (s_can_continue (self))
-            s_stage (self, &changes[at]);
-    }
-    if (s_can_continue (self) && !zgrid_watch_in_snapshot (self->watch))
-        s_end_commit (self);
-}
-
 static void
 s_handle_batch (zgrid_table_t *self, const zgrid_change_t *changes, size_t count)
 {
     uint64_t confirmed_at = watch_confirmed_at (self->watch);
-    const uint32_t *ends;
-    size_t end_count;
-    if (watch_commit_ends (self->watch, &ends, &end_count))
-        s_apply_commits (self, changes, count, ends, end_count);
-    else
-        s_apply_reply (self, changes, count);
+    s_apply_commits (self, changes, count);
     if (!s_can_continue (self))
         return;
     self->completed_sync = MAX (self->completed_sync, watch_completed_sync (self->watch));
@@ -269,27 +247,6 @@ s_start_watch (zgrid_table_t *self)
 }
 
 static void
-s_on_probe (zgrid_future_t *future, void *arg)
-{
-    zgrid_table_t *self = arg;
-    int status = zgrid_future_entry (future)->status;
-    if (status != ZGRID_PARTIAL && !reply_is_transient (status))
-        self->reached_at = MAX (self->reached_at, self->probed_at);
-    zgrid_future_destroy (&self->probe);
-}
-
-static void
-s_probe (zgrid_table_t *self)
-{
-    options_t options = { .given = OPT_deadline, .deadline = S_PROBE_MS };
-    record_t record = { OP_SIZE, bytes_str (self->map), NULL, NULL, NULL };
-    self->probed_at = background_clock ();
-    self->probe = future_start (self->client, record, &options, S_PROBE_MS, ZGRID_OK);
-    if (self->probe)
-        zgrid_future_then (self->probe, s_on_probe, self);
-}
-
-static void
 s_on_tick (zgrid_future_t *future, void *arg);
 
 static void
@@ -315,9 +272,6 @@ s_on_tick (zgrid_future_t *future, void *arg)
         s_set_synced (self, false);
     if (!self->watch && background_clock () >= self->restart_at)
         s_start_watch (self);
-    else if (self->watch && !self->probe && !watch_is_reachable (self->watch)
-             && self->caught_up_at > self->reached_at && background_clock () >= self->reached_at + S_PROBE_MS)
-        s_probe (self);
     uint64_t now = background_clock (),
              stale_at = MIN (self->caught_up_at, self->reached_at) + WATCH_STALE_MS;
     s_schedule (self, stale_at > now ? (uint32_t) MIN (stale_at - now, S_TICK_MS) : S_TICK_MS);
@@ -366,7 +320,6 @@ zgrid_table_destroy (zgrid_table_t **self_p)
         return;
     *self_p = NULL;
     zgrid_future_destroy (&self->timer);
-    zgrid_future_destroy (&self->probe);
     s_stop (self);
     table_rows_clear (&self->rows);
     buf_clear (&self->prefix);

@@ -110,7 +110,7 @@ transaction_reset (zgrid_transaction_t *self, bool keep_read)
     self->required_count = self->read_count = self->write_count = self->fence_count = 0;
     self->fence = 0;
     self->ticket = 0;
-    self->scattered = self->has_jobs = self->unordered = self->committed = false;
+    self->scattered = self->unordered = self->committed = false;
     self->failure = ZGRID_OK;
 }
 
@@ -129,7 +129,6 @@ s_options (const zgrid_transaction_t *self, option_set_t flags, uint32_t *timeou
     options.given |= flags;
     options.fence = self->fence;
     options.ticket = self->ticket;
-    options.must_delay = flags & OPT_must;
     return options;
 }
 
@@ -173,7 +172,7 @@ transaction_append (zgrid_transaction_t *self, transaction_key_t *key, op_t op, 
     if (status != ZGRID_OK)
         return status;
     if (op == OP_ACK || (options->given & OPT_queue))
-        key->is_queue = self->has_jobs = true;
+        key->is_queue = true;
     else
         key->is_computed = true;
     key->change_count += op != OP_ACK;
@@ -188,7 +187,7 @@ transaction_parse_options (const zgrid_transaction_t *self, const zgrid_options_
 {
     uint32_t timeout_ms;
     int status = request_options (self->client, given, options, &timeout_ms);
-    options->given &= ~(OPT_deadline | OPT_must);
+    options->given &= ~OPT_deadline;
     return status == ZGRID_OK && !(options->given & ~allowed);
 }
 
@@ -405,7 +404,7 @@ s_encode (zgrid_transaction_t *self, bool with_writes)
 static option_set_t
 s_commit_flags (const zgrid_transaction_t *self)
 {
-    return (self->fence && self->write_count ? OPT_fence : 0) | (self->has_jobs ? OPT_must : 0);
+    return self->fence && self->write_count ? OPT_fence : 0;
 }
 
 int

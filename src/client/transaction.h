@@ -41,7 +41,7 @@ struct zgrid_transaction {
     uint32_t required_count, read_count, write_count, fence_count;
     uint64_t fence;  // The numeric token, or 0
     uint64_t ticket; // Identifies this attempt's claims, and is 0 if it has none
-    bool has_jobs, unordered;
+    bool unordered;
     bool scattered; // Not all reads of this attempt came from the same moment
     bool committed; // The servers have accepted this attempt's commit or final check
     uint64_t until; // The deadline of zgrid_client_transact, or 0 outside of it

@@ -115,9 +115,8 @@ static bool
 s_should_claim (const attempts_t *self)
 {
     const zgrid_client_t *client = self->transaction->client;
-    return client->level >= CLIENT_LEVEL_0_5 && self->claim_status != ZGRID_DENIED
-           && self->transaction->read_count && self->conflicts >= S_CLAIM_CONFLICTS
-           && wait_clock () - self->began_at >= S_CLAIM_AGE_MS
+    return self->claim_status != ZGRID_DENIED && self->transaction->read_count
+           && self->conflicts >= S_CLAIM_CONFLICTS && wait_clock () - self->began_at >= S_CLAIM_AGE_MS
            && !future_any_earlier (client, self->earlier_futures);
 }
 

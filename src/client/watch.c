@@ -9,8 +9,6 @@
 #define S_HEARTBEAT_MS 5000u
 #define S_CHANGE_FIELDS 6u
 #define S_LASTING_OPTIONS (OPT_count | OPT_elements | OPT_skipkept | OPT_commits | OPT_rows)
-#define S_NO_ROWS                                                                                            \
-    "following rows needs release 0.7 or later; upgrade all members and run `zgrid upgrade finish`"
 
 static const char *const s_kinds[] = { [ZGRID_CHANGE_PUT] = "put",
                                        [ZGRID_CHANGE_DELETE] = "delete",
@@ -35,7 +33,7 @@ typedef struct {
     buf_t ends;    // Array of uint32_t; see watch_commit_ends
     size_t count, taken;
     bytes_t cursor; // The position after the whole batch
-    bool snapshot, more, completes, reachable, has_ends;
+    bool snapshot, more, completes, reachable;
     bool unread; // The program has not reached the end of the batch, which may be empty
 } watch_batch_t;
 
@@ -239,7 +237,6 @@ s_parse_ends (bytes_t encoded, watch_batch_t *batch, uint32_t changes)
 {
     mp_reader_t reader = mp_of (encoded);
     uint32_t count, previous = 0;
-    batch->has_ends = true;
     if (!mp_array (&reader, &count))
         return false;
     while (count--) {
@@ -256,7 +253,7 @@ static bool
 s_parse_state (mp_reader_t *reader, watch_batch_t *batch, uint32_t changes)
 {
     uint32_t pairs;
-    batch->snapshot = batch->more = batch->completes = batch->reachable = batch->has_ends = false;
+    batch->snapshot = batch->more = batch->completes = batch->reachable = false;
     buf_reset (&batch->ends);
     if (!mp_map (reader, &pairs))
         return false;
@@ -360,12 +357,6 @@ s_accept_reply (zgrid_watch_t *self)
     batch->unread = self->opened = true;
     self->has_key = false;
     self->options.given = (self->options.given & S_LASTING_OPTIONS) | OPT_wait | OPT_checkpoints;
-    if ((self->options.given & OPT_rows) && !batch->has_ends) {
-        s_move_to_end (self); // The cursor is needed to close the watch
-        batch->unread = false;
-        s_fail (self, ZGRID_BADOP, S_NO_ROWS);
-        return;
-    }
     s_note_success (self);
     self->in_snapshot = self->in_snapshot || batch->snapshot || batch->completes;
     if (batch->count == 0)
@@ -489,13 +480,13 @@ zgrid_watch_new (zgrid_watch_t **self_p, zgrid_client_t *client, const char *map
     return status;
 }
 
-//  Otherwise the server would report the watch as hung. A server of release 0.3 returns a change instead.
+//  Otherwise the server would report the watch as hung.
 static void
 s_announce_close (zgrid_watch_t *self)
 {
     if (!self->opened || self->client->closing || fork_is_inherited (self->client))
         return;
-    self->options = (options_t) { .given = OPT_release | OPT_count, .count = 1 };
+    self->options = (options_t) { .given = OPT_release };
     zgrid_future_t *future = s_send (self);
     zgrid_future_destroy (&future);
     zgrid_client_flush (self->client);
@@ -584,12 +575,11 @@ zgrid_watch_on_ready (zgrid_watch_t *self, zgrid_watch_fn *fn, void *arg)
         fn (self, arg);
 }
 
-bool
-watch_commit_ends (const zgrid_watch_t *self, const uint32_t **ends, size_t *count)
+const uint32_t *
+watch_commit_ends (const zgrid_watch_t *self, size_t *count)
 {
-    *ends = (const uint32_t *) (const void *) self->batch.ends.data;
-    *count = self->batch.ends.size / sizeof **ends;
-    return self->batch.has_ends;
+    *count = self->batch.ends.size / sizeof (uint32_t);
+    return (const uint32_t *) (const void *) self->batch.ends.data;
 }
 
 void

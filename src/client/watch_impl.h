@@ -11,16 +11,14 @@
 //  The kind of a change to a hash in a watch with rows. Its value is a MessagePack map.
 #define WATCH_CHANGE_ROWS (ZGRID_CHANGE_LEASE + 1)
 
-//  Like zgrid_watch_start, but asks for whole commits, and for the rows of hashes if `rows` is true. If the
-//  servers ignore that option, the watch fails with ZGRID_BADOP.
+//  Like zgrid_watch_start, but asks for whole commits, and for the rows of hashes if `rows` is true.
 zgrid_watch_t *
 watch_start_commits (zgrid_client_t *client, const char *map, const zgrid_watch_options_t *options,
                      bool rows);
 
-//  Sets the positions in the last batch at which commits end, as numbers of changes before them. Returns
-//  false if the servers do not report commits.
-bool
-watch_commit_ends (const zgrid_watch_t *self, const uint32_t **ends, size_t *count);
+//  Returns the positions in the last batch at which commits end, as numbers of changes before them.
+const uint32_t *
+watch_commit_ends (const zgrid_watch_t *self, size_t *count);
 
 //  Asks without waiting until a batch proves that all writes before this call have been delivered. Each call
 //  has a higher number than the last one. The callback may run within this call.
@@ -52,8 +50,7 @@ observer_client (const zgrid_observer_t *self);
 bool
 watch_is_failing (const zgrid_watch_t *self);
 
-//  Returns true if the last reply says that every partition has answered. Servers before release 0.6 never
-//  say so.
+//  Returns true if the last reply says that every partition has answered.
 bool
 watch_is_reachable (const zgrid_watch_t *self);
 

@@ -316,7 +316,7 @@ TEST (options_of_other_releases_are_taken_or_refused)
     zgrid_options_t older = ZGRID_OPTIONS_INIT;
     zgrid_bytes_t key = zgrid_str ("k");
     int64_t age = 7;
-    //  What an old program does not know is not looked at
+    //  Fields beyond the size of the caller's struct are ignored
     older.size = offsetof (zgrid_options_t, age_ms);
     older.read = 99;
     ck_assert_int_eq (zgrid_client_put (s_client, "map", key, key, &older, NULL), ZGRID_OK);

@@ -5,6 +5,7 @@
 
 #include "one_client.h"
 #include "client/transport/client_impl.h"
+#include "cluster/view/view.h"
 #include "lib/test.h"
 #include "base/mem.h"
 
@@ -170,6 +171,43 @@ TEST (a_learned_router_of_another_cluster_is_not_adopted)
 
     ck_assert_uint_eq (one_count (FAKE_RECORDS), records); // Nothing is sent there any more
     ck_assert_uint_eq (one_client->counters.adopted, 0);
+}
+
+static int
+s_connect_at_level (uint64_t level, bool is_lazy)
+{
+    zgrid_client_options_t options = ZGRID_CLIENT_OPTIONS_INIT;
+    options.endpoints = fake_server_endpoint (one_server, 0);
+    options.lazy = is_lazy;
+    zgrid_client_destroy (&one_client);
+    one_set (FAKE_LEVEL, level);
+    return zgrid_client_new (&one_client, &options);
+}
+
+TEST (only_a_cluster_before_the_previous_level_is_too_old)
+{
+    ck_assert_int_eq (s_connect_at_level (VIEW_LEVEL_OLDEST - 1, false), ZGRID_CLUSTER_MISMATCH);
+    ck_assert_ptr_nonnull (strstr (zgrid_client_error (NULL), "is too old"));
+    for (uint64_t level = VIEW_LEVEL_OLDEST; level <= VIEW_LEVEL + 1; level++) {
+        ck_assert_int_eq (s_connect_at_level (level, false), ZGRID_OK);
+        ck_assert_int_eq (one_incr ("n"), ZGRID_OK);
+    }
+}
+
+TEST (a_lazy_client_sends_no_request_until_the_cluster_is_upgraded)
+{
+    ck_assert_int_eq (s_connect_at_level (VIEW_LEVEL_OLDEST - 1, true), ZGRID_OK);
+    uint64_t records = one_count (FAKE_RECORDS);
+    for (int attempt = 0; attempt < 2; attempt++) {
+        ck_assert_int_eq (one_incr ("n"), ZGRID_CLUSTER_MISMATCH);
+        ck_assert_ptr_nonnull (strstr (zgrid_client_error (one_client), "is too old"));
+    }
+    ck_assert_uint_eq (one_count (FAKE_RECORDS), records);
+
+    one_set (FAKE_LEVEL, VIEW_LEVEL_OLDEST);
+    while (one_incr ("n") == ZGRID_CLUSTER_MISMATCH)
+        ;
+    ck_assert_int_eq (one_value ("n"), 1);
 }
 
 //  A lone server is started anew at its address: that is another cluster, and it is all there is.

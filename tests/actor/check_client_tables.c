@@ -233,7 +233,7 @@ TEST_LOOP (a_table_has_an_earlier_write_after_sync, 0, 2)
     zgrid_table_destroy (&table);
 }
 
-TEST (the_options_of_release_0_6_end_before_on_commit)
+TEST (options_beyond_the_size_of_the_struct_are_ignored)
 {
     zgrid_table_options_t options = ZGRID_TABLE_OPTIONS_INIT;
     options.size = offsetof (zgrid_table_options_t, on_commit);

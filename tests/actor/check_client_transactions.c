@@ -232,7 +232,7 @@ TEST_LOOP (only_a_new_counter_gets_the_initial_ttl, 0, 2)
     ck_assert (zgrid_client_ttl (client, "m", zgrid_str ("hits"), &ttl) == ZGRID_OK && ttl > 0
                && ttl <= 3600000);
 
-    //  A program built for release 0.2 has a shorter struct, whose padding can hold anything
+    //  A caller's struct may be shorter, and its padding can hold anything
     options.size = offsetof (zgrid_options_t, ttl_if_new);
     options.reserved = -1;
     ck_assert_int_eq (zgrid_client_incr (client, "m", zgrid_str ("hits"), 1, &options, NULL), ZGRID_OK);

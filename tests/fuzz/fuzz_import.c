@@ -45,7 +45,6 @@ s_read_info (bytes_t info)
     if (!source_role_update (&role, info))
         assert (source_role_is_same (&role, info));
     (void) source_keeps_expired_keys (info);
-    (void) source_info_lists_kept (info);
     const char *advice = NULL;
     int status = source_error_status (info, &advice);
     assert (status != ZGRID_OK && advice);

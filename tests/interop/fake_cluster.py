@@ -16,11 +16,11 @@ import sys
 import msgpack
 import zmq
 
-from zgp import BADOP, OK, SIGNATURE, pack
+from zgp import BADOP, LEVEL, OK, SIGNATURE, pack
 
 HELLO = {"protocol": 1, "versions": [1], "server": "fake", "node": "01", "name": "fake", "cluster": "c1", "epoch": 1,
          "partitions": 4, "window": [1000, 1000000], "frame": 1 << 20, "batch": 1000, "key_max": 65536,
-         "value_max": 65536}
+         "value_max": 65536, "level": LEVEL}
 
 
 def answer(op, value):

@@ -30,7 +30,7 @@ from fake_msgpack import Attached, Broken, Twice
 from fake_options import set_aside
 from fake_store import KEY_MAX, VALUE_MAX, Refused, Store, TIMES
 from option_table import TYPES
-from zgp import BADOP, BUSY, MALFORMED, MOVED, NOTFOUND, OK, SIGNATURE, TOOBIG, pack, partition_of
+from zgp import BADOP, BUSY, LEVEL, MALFORMED, MOVED, NOTFOUND, OK, SIGNATURE, TOOBIG, pack, partition_of
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 PARTITIONS, ACTORS, BATCH, WINDOW = 32, 2, 4096, 2048
@@ -411,6 +411,7 @@ class Fake:
             "node": "n1",
             "name": "fake",
             "cluster": "c1",
+            "level": LEVEL,
             "epoch": self.epoch,
             "era": 0,
             "session": self.sessions.fresh(),

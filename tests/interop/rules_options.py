@@ -70,10 +70,8 @@ def check_pair(peer: Peer, name: str, op: str, option: str, in_exec: bool) -> No
 def every_option(server: Any) -> None:
     peer = server.peer()
     check(len(HONORED) > 40 and len(TYPES) > 40, "the tables cannot be read")
-    level = peer.ask("HELLO").value.get("level", 0)
     for op in HONORED:
-        #  CLAIM is only valid as a record of TRANSACT. Older servers lack the operations that were added after BYE.
-        if op == "CLAIM" or (level < 5 and list(HONORED).index(op) > list(HONORED).index("BYE")):
+        if op == "CLAIM":  # It is only valid as a record of TRANSACT
             continue
         for option in sorted(TYPES.keys() - COMMON):
             if op == "HELLO" and option in HONORED[op]:  # The pushes would disturb this connection

@@ -4,6 +4,7 @@
 
 #include <msgpack.h>
 
+#include "cluster/view/view.h"
 #include "fake_map.h"
 #include "fake_port.h"
 #include "fake_sessions.h"
@@ -82,7 +83,7 @@ s_hello (s_server_t *self, size_t client_socket, msgpack_sbuffer *out)
 {
     msgpack_packer packer;
     msgpack_packer_init (&packer, out, msgpack_sbuffer_write);
-    msgpack_pack_map (&packer, self->numbers[FAKE_SESSIONS] ? 9 : 7);
+    msgpack_pack_map (&packer, self->numbers[FAKE_SESSIONS] ? 10 : 8);
     s_text (&packer, "cluster");
     s_text (&packer, s_bit (self, FAKE_FOREIGN, client_socket) ? "00000000000000c2" : "00000000000000c1");
     s_pair (&packer, "epoch", s_epoch (self, client_socket));
@@ -96,6 +97,7 @@ s_hello (s_server_t *self, size_t client_socket, msgpack_sbuffer *out)
         msgpack_pack_bin_body (&packer, self->session, FAKE_SESSION_SIZE);
     }
     s_pair (&packer, "protocol", 1);
+    s_pair (&packer, "level", self->numbers[FAKE_LEVEL]);
     s_pair (&packer, "partitions", S_PARTITIONS);
     s_pair (&packer, "frame", self->numbers[FAKE_FRAME]);
     s_pair (&packer, "batch", 65536);
@@ -522,6 +524,7 @@ s_main (zsock_t *pipe, void *arg)
     self.numbers[FAKE_WINDOW_RECORDS] = 8192;
     self.numbers[FAKE_WINDOW_BYTES] = 4194304;
     self.numbers[FAKE_FRAME] = 1048576;
+    self.numbers[FAKE_LEVEL] = VIEW_LEVEL;
     self.numbers[FAKE_EPOCH] = 1;
     self.sessions = fake_sessions_new ();
     self.watchers = zlist_new ();

@@ -191,7 +191,7 @@ def dashboard(operator):
 
 
 def permissions(operator):
-    """As in earlier releases, `monitor` allows names in the statistics, but no values, arguments or script texts."""
+    """`monitor` allows names in the statistics, but no values, arguments or script texts."""
     with operator.redis("n3") as send:
         check(send("RPUSH orders " + ARGUMENT) == ":1", "RPUSH")
         send('EVAL "for i = 1, 3000000 do end return \'%s\'" 1 report %s' % (ARGUMENT, ARGUMENT))

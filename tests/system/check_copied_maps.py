@@ -72,6 +72,30 @@ def mirror(source, target):
             process.terminate()
 
 
+def job_entries(peer, name):
+    """Returns the keys under which a mirror's target stores the leases of a map, and the record that it has them all."""
+    keys = peer.ask("SCAN", "zgrid.mirror", None, None, {"count": 1000}).value
+    return [key for key in keys if key.startswith(b"\xff") and name in key]
+
+
+def finish_copy_without_leases(source, target):
+    """A stored copy may have begun without the source's leases. `mirror --finish` then reads them from snapshots."""
+    with connect(source) as origin, connect(target) as peer:
+        tool(source, "--map", "leased", "queue", "push", "jobs", "taken", "ready")
+        check(origin.ask("TAKE", "leased", b"jobs", None, {"ex": 3600}).status == zgp.OK, "cannot take a job")
+        words = "mirror", target.node.endpoint, "leased"
+        with subprocess.Popen(command(source, *words)) as process:
+            try:
+                wait("the queue arrives", lambda: peer.ask("QUERY", "leased", b"jobs", ["LLEN"]).value == 1, 30)
+                wait("the lease arrives", lambda: len(job_entries(peer, b"leased")) == 2, 30)
+                for key in job_entries(peer, b"leased"):
+                    peer.ask("DEL", "zgrid.mirror", key)
+                tool(source, *words, "--finish")
+            finally:
+                process.terminate()
+        check(peer.ask("QUERY", "leased", b"jobs", ["LRANGE", "0", "-1"]).value == [b"taken", b"ready"], "a job is lost")
+
+
 def restore_tracked(source, target):
     backup = os.path.join(source.disk, "backup")
     for name in "default", "created":
@@ -99,6 +123,7 @@ def scenario():
             restore_tracked(source, target)
             dump_and_load(source, peer)
         mirror(source, target)
+        finish_copy_without_leases(source, target)
 
 
 main("copies of queues and map settings", scenario, 120)

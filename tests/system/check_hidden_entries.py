@@ -1,5 +1,5 @@
 #!/usr/bin/python3 -B
-"""check_hidden_entries: a map with entries cannot be declared AP, and entries that an earlier release has hidden that way
+"""check_hidden_entries: a map with entries cannot be declared AP, and entries that a stored data directory hides that way
 come back, from the cluster or from a backup.
 
 hidden-entries.tar.gz is the data directory of a standalone node of release 0.4.0. Its map `default` had the strings key0 to
@@ -117,8 +117,6 @@ def already_hidden() -> None:
         run(node, "map", "set", "orders", "min_sync", "2")
         run(node, "backup", backup, "--verify", "--fast")
         restore(backup)
-        refuses(node, "format level", "map", "set", "orders", "protected", "yes", code=1)
-        run(node, "upgrade", "finish")
         revert(node)
         check_recovered(node)
         wait("the report ends", lambda: not is_reported(), 30)

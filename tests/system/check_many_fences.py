@@ -1,5 +1,5 @@
 #!/usr/bin/python3 -B
-"""check_many_fences: one partition of three persistent, authenticated members holds more fenced keys than release 0.4 allowed.
+"""check_many_fences: one partition of three persistent, authenticated members holds more than 65,536 fenced keys.
 They survive a migration under load, a restart from snapshots, and a backup. FENCES sets their number.
 
 SPDX-License-Identifier: MPL-2.0

@@ -153,8 +153,8 @@ def load_across_ranges():
         load.finish(None)
 
 
-def upgrade():
-    """A directory of release 0.4 crosses the wrap of the job order at its own level, and then stops growing so fast."""
+def wide_numbers():
+    """A stored directory whose log numbers have grown with every epoch keeps working, however many epochs it has seen."""
     with Disk() as disk:
         shutil.unpack_archive(os.path.join(SOURCE, "tests", "release", "files-0.4.tar.xz"), disk.disk)
         path, application = os.path.join(disk.disk, "storage"), Application(disk)
@@ -162,16 +162,13 @@ def upgrade():
             old_directory.age(path, epochs)
             disk.node.start("--data-dir", path, "--adopt").ready()
             application.work()
-            if epochs == 40:
-                zgrid(disk, "upgrade", "finish")
-                application.work()
             disk.node.kill()
         disk.node.start("--data-dir", path).ready()
         application.return_jobs()
 
 
 def scenario():
-    for step in crash_loop, standalone_wraps, old_cluster, load_across_ranges, upgrade:
+    for step in crash_loop, standalone_wraps, old_cluster, load_across_ranges, wide_numbers:
         step()
         say(step.__name__ + " passed")
 

@@ -369,7 +369,7 @@ def check_hosts(node):
 
 
 def check_separate_certificates(node):
-    """Releases up to 0.5 made one certificate for each host. A client gets the one that it asks for."""
+    """An existing key directory may have one certificate for each host. A client gets the one that it asks for."""
     texts = [run("openssl", "req", "-x509", "-key", node.file("tls.key"), "-subj", "/CN=host %d" % number,
                  "-addext", "subjectAltName=" + hosts)
              for number, hosts in enumerate(("DNS:localhost,IP:127.0.0.1,IP:::1", "DNS:a.example", "DNS:b.example",

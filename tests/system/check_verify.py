@@ -157,7 +157,7 @@ def repair_outlasts_a_handover():
     with tempfile.TemporaryDirectory() as folder, contextlib.closing(ScriptedServer(folder + "/server")) as server:
         server.open()
         routes = {"epoch": 1, "partitions": 1, "endpoints": [server.endpoint], "owners": bytes(2), "routers": []}
-        cluster = {"partitions": 1, "level": 6, "copies_now": 2, "health": {}, "members": [{}], "table": [], "maps": []}
+        cluster = {"partitions": 1, "copies_now": 2, "health": {}, "members": [{}], "table": [], "maps": []}
         for op, value in ("HELLO", hello), ("ROUTES", routes), ("CLUSTER", cluster):
             for _ in range(100):
                 server.answer_next(op, [zgp.OK, value, 0, None])

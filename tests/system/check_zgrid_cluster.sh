@@ -54,6 +54,10 @@ member () {
     printf '"witness":%s,"weight":100,"voter":%s,"router":"tcp://127.0.0.1:1","primaries":%s,"copies":%s}' \
         "$4" "$3" "$5" "$6"
 }
+#  finding LEVEL UNSAFE TEXT
+finding () {
+    printf '{"name":"x","level":"%s","unsafe":%s,"text":"%s","member":"","map":"","number":0,"limit":0}' "$@"
+}
 #  cluster SAFE READY HEALTH MEMBERS TABLE MORE
 cluster () {
     printf '{"cluster":"00000000000000c1","version":7,"cfg":1,"era":3,"copies":2,"copies_now":2,' > "$state"
@@ -69,7 +73,7 @@ maps=',"maps":[{"name":"near","mode":"ap","min_sync":1,"ttl":90000,"max_bytes":1
 maps=$maps'"policy":"lru","events":"put,evict"}]'
 
 #  ---- All is well
-cluster true true "$well" "$two" "$rows" "$maps"
+cluster true true "$well" "$two" "$rows" "$maps"',"findings":[]'
 does 0 yes safe
 does 0 yes ready
 does 0 healthy check
@@ -126,26 +130,18 @@ ill_rows='[0,5,"n2",["n2"],null],[1,6,"n1",["n1"],"n3"],[2,6,"n1",["n1","n3"],nu
 ill_rows=$ill_rows'[3,5,"n1",["n1","n3","n2"],null]'
 three="$(member n1 UP true false 2 4),$(member n2 SUSPECT false false 2 4)"
 three="$three,$(member n3 LEAVING false true 0 0)"
-cluster false false "$ill" "$three" "$ill_rows" ',"unreached":["n2"]'
+cluster false false "$ill" "$three" "$ill_rows" \
+    ",\"unreached\":[\"n2\"],\"findings\":[$(finding fault false 'member n2 is unreachable')]"
 does 1 no safe
 does 1 no ready
 does 1 '{"ready":false}' ready --json
-does 1 'member n2 is unreachable
-member n3 is leaving
-1 partitions have no reachable replica
-2 partitions have fewer than 2 replicas
-1 partitions are being copied or moved
-voters are being changed
-the member that answered is not serving requests and may be the one that is cut off; ask another member' check
+does 1 'member n2 is unreachable' check
 is "states of rows" "lost short ok moving" \
     "$(tool partitions | awk 'NR > 1 { print $3 }' | tr '\n' ' ' | sed 's/ $//')"
 matches "a witness" 'n3 +LEAVING +witness .*' "$(tool members | grep '^n3')"
 does 0 'n1: partition 3, epoch 5, moving, copies: n1 n3 n2' owner a
 
-#  ---- A server that says itself what it finds: hints change nothing
-finding() { # level, unsafe, text
-    printf '{"name":"x","level":"%s","unsafe":%s,"text":"%s","member":"","map":"","number":0,"limit":0}' "$@"
-}
+#  ---- Findings: hints change nothing
 cluster false true "$well" "$two" "$rows" ",\"findings\":[$(finding hint false 'look here')]"
 run tool check
 is "a hint: exit status" 0 "$code"
@@ -163,7 +159,6 @@ does 1 '{"safe":false,"why":["one copy"]}' safe --json
 cluster false true "$well" "$two" "$rows" ',"safe_orderly":true'
 does 1 no safe
 does 0 yes safe --orderly
-cluster true true "$well" "$two" "$rows" "" # Release 0.2 has no safe_orderly
 does 0 '{"safe":true}' safe --orderly --json
 
 #  ---- An answer that is not what it should be

@@ -124,9 +124,11 @@ class ScriptedServer:
 
     def answer_next(self, op, reply):
         """Uses this reply, which has no ID, for the next request with this operation, whether it has arrived or not."""
-        self.answers.setdefault(op, []).append(reply)
         if op == "HELLO":
+            if isinstance(reply[1], dict):
+                reply = [reply[0], {"level": zgp.LEVEL, **reply[1]}, *reply[2:]]
             self.last_hello = reply
+        self.answers.setdefault(op, []).append(reply)
 
     def reset_answers(self, hellos):
         """Drops the unused replies, and answers this many more HELLO requests like the last one."""

@@ -331,7 +331,7 @@ actor_request_start (zgrid_client_t *client, zframe_t *name, zmsg_t *message, ac
         s_require (&parser, op == OP_GET, "only GET and SIZE accept the option withttl");
         form->frames = FRAMES_TTL;
     }
-    options.given |= (pushes ? OPT_queue : 0) | (options.given & OPT_newttl ? OPT_must : 0);
+    options.given |= pushes ? OPT_queue : 0;
     uint32_t timeout_ms = options.deadline ? (uint32_t) MIN (options.deadline, INT32_MAX)
                                            : client->timeout_ms;
     request_wait (client, op, &options, &timeout_ms);

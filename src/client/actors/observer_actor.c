@@ -12,7 +12,7 @@ typedef struct {
     actor_task_t task;
     zgrid_observer_t *observer;
     bool has_begun, has_failed;
-    bool reports_state; // In its own actor only on request, because earlier releases had no such message
+    bool reports_state; // An observer's own actor sends these messages only on request
     int reported_state;
 } observer_task_t;
 

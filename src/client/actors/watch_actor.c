@@ -14,7 +14,7 @@
 typedef struct {
     zgrid_watch_t *watch;
     bool in_snapshot;
-    bool reports_state; // Only on request, because programs of earlier releases do not expect the message
+    bool reports_state; // The program has asked for these messages
     int reported_state;
 } actor_source_t;
 

@@ -9,9 +9,7 @@ typedef struct {
     bytes_t session;          // Empty: none
     bytes_t node, pubsub;     // The same; pubsub: endpoint for subscribers
     uint64_t era, epoch, partitions;
-    uint64_t level;    // The format level, or 0 before release 0.5
     uint64_t clock;    // The cluster's time, or 0 if it has no AP maps
-    uint64_t bye;      // 1 if the session can be ended with BYE
     uint64_t isolated; // 1 if the member has had no quorum for a while
 } hello_t;
 

@@ -74,7 +74,6 @@
 #define CLIENT_COPY_MAX (16u << 20)  // A larger buffer for local reads is freed at the next call
 #define CLIENT_BLOCKED_MS 5u         // How long a request that waits for another may hold up other keys
 #define CLIENT_RUN_BUCKETS 1024u     // Size of the hash table in runs_t
-#define CLIENT_LEVEL_0_5 5u          // The format level of release 0.5
 #define CLIENT_GUARDS 8u             // Sessions remembered for requests in flight
 
 //  Overhead of a record in the window, as if it were alone in its body
@@ -434,7 +433,6 @@ struct zgrid_client {
     //  has set item->settles.
     void (*track_acks) (zgrid_client_t *client, client_request_t *item, int status);
     uint64_t futures_started;
-    uint64_t level; // The format level in the last HELLO
     client_counters_t counters;
     int64_t age;          // Of the last result of a blocking call, if it came from a copy; else -1
     bool is_encoded;      // The value of that result is MessagePack
@@ -671,10 +669,6 @@ request_bytes (zgrid_bytes_t bytes)
 //  value is malformed.
 uint32_t
 request_open_transaction (bytes_t value, mp_reader_t *reader);
-
-//  Returns true if servers before release 0.5 reject this request.
-bool
-request_needs_release_5 (const client_request_t *item);
 
 //  Reads the result of a TAKE, which the job's value then points into. Returns false if it has no job.
 bool

@@ -18,7 +18,7 @@ command_decode (const zgrid_entry_t *entry, bool is_encoded, buf_t *memory, zgri
 void
 queue_encode_command (buf_t *out, const char *command, const zgrid_bytes_t *values, uint32_t count);
 
-//  These leave out a limit or a delay of 0, so that release 0.3 accepts the request.
+//  These leave out a limit or a delay of 0, which is the default.
 options_t
 queue_lease_options (uint64_t lease_ms, uint32_t max_attempts);
 options_t

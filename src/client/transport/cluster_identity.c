@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "cluster/view/view.h"
 #include "protocol/wire.h"
 
 static bool
@@ -30,7 +31,9 @@ cluster_identity_read (bytes_t hello)
         uint64_t number;
         if (bytes_is (field, "proxied"))
             self.is_proxied = mp_uint (&encoded, &number) && number;
-        if (!mp_bytes (&encoded, &value))
+        else if (bytes_is (field, "level"))
+            self.level = mp_uint (&encoded, &number) ? number : 0;
+        else if (!mp_bytes (&encoded, &value))
             continue;
         if (bytes_is (field, "cluster_name"))
             (void) s_set_name (&self, value);
@@ -58,8 +61,10 @@ cluster_identity_has_same_id (const cluster_id_t *self, const cluster_id_t *othe
 bool
 cluster_identity_accepts (const cluster_id_t *self, const cluster_id_t *other)
 {
-    return !self->has_name || cluster_identity_has_same_id (self, other)
-           || strcmp (self->name, other->name) == 0;
+    //  The level of a cluster never falls, so it needs no second check.
+    if (cluster_identity_has_same_id (self, other))
+        return true;
+    return other->level >= VIEW_LEVEL_OLDEST && (!self->has_name || strcmp (self->name, other->name) == 0);
 }
 
 void
@@ -75,12 +80,13 @@ void
 cluster_identity_explain (const cluster_id_t *self, const cluster_id_t *other, const char *endpoint,
                           char text[CLUSTER_MISMATCH_SIZE])
 {
-    if (other->has_name)
+    if (other->level < VIEW_LEVEL_OLDEST)
+        snprintf (text, CLUSTER_MISMATCH_SIZE,
+                  "the cluster at %.100s is too old: this client needs format level %d or later; upgrade the "
+                  "cluster, or use the client or zgrid tool of the cluster's own release",
+                  endpoint, VIEW_LEVEL_OLDEST);
+    else
         snprintf (text, CLUSTER_MISMATCH_SIZE,
                   "expected the cluster \"%s\", but %.100s belongs to the cluster \"%s\"", self->name,
                   endpoint, other->name);
-    else
-        snprintf (text, CLUSTER_MISMATCH_SIZE,
-                  "expected the cluster \"%s\", but %.100s reports no name; that needs release 0.5",
-                  self->name, endpoint);
 }

@@ -1,5 +1,6 @@
 //  cluster_identity: decides whether a server belongs to the cluster that a client wants. A cluster that has
-//  been restored has a new ID but the same name, and one that has been renamed has the same ID.
+//  been restored has a new ID but the same name, and one that has been renamed has the same ID. A cluster
+//  whose format level is older than the previous release's is never accepted.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef CLUSTER_IDENTITY_H_INCLUDED
 #define CLUSTER_IDENTITY_H_INCLUDED
@@ -11,7 +12,8 @@
 typedef struct {
     uint8_t data[32]; // The ID
     size_t size;      // 0 if the ID is unknown
-    bool has_name;    // Older servers report no name, whereas an unnamed cluster reports an empty one
+    uint64_t level;   // The format level in the reply to HELLO, or 0 if it has none
+    bool has_name;    // The name is known. That of an unnamed cluster is empty
     bool is_required; // The program has chosen the name, so it never changes
     bool is_proxied;  // The reply to HELLO came through a ZeroMQ proxy
     char name[URL_CLUSTER_MAX];

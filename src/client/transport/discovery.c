@@ -16,7 +16,7 @@ typedef struct {
     bool again;    // It is not ready yet
     bool full;     // It accepts no more clients
     bool isolated; // It has answered, but has no quorum
-    bool misnamed; // Its cluster does not have the expected name
+    bool rejected; // Its cluster is too old, or does not have the expected name
 } s_probe_t;
 
 //  What a starting server is waiting for, from this thread's last hello_find; empty if none has said so.
@@ -142,8 +142,6 @@ hello_read (bytes_t tree, hello_t *hello)
                      : bytes_equal (name, bytes_str ("epoch"))  ? mp_uint (&reader, &hello->epoch)
                      : bytes_equal (name, bytes_str ("isolated"))   ? mp_uint (&reader, &hello->isolated)
                      : bytes_equal (name, bytes_str ("partitions")) ? mp_uint (&reader, &hello->partitions)
-                     : bytes_equal (name, bytes_str ("bye"))        ? mp_uint (&reader, &hello->bye)
-                     : bytes_equal (name, bytes_str ("level"))      ? mp_uint (&reader, &hello->level)
                      : bytes_equal (name, bytes_str ("clock"))      ? mp_uint (&reader, &hello->clock)
                      : bytes_equal (name, bytes_str ("era"))        ? mp_uint (&reader, &hello->era)
                                                                     : mp_skip (&reader);
@@ -167,7 +165,7 @@ hello_ours (zgrid_client_t *self, const hello_t *hello, connection_t *connection
         cluster_identity_follow (&self->cluster, &hello->cluster);
         return true;
     }
-    if (!is_accepted && connection->stream) // A name has changed since the stream checked it
+    if (!is_accepted && connection->stream) // The stream has not checked it, or a name has changed
         stream_reject (connection->stream, &hello->cluster);
     else
         connection_set_state (connection, CONNECTION_FOREIGN);
@@ -175,11 +173,11 @@ hello_ours (zgrid_client_t *self, const hello_t *hello, connection_t *connection
 }
 
 static bool
-s_check_name (const zgrid_client_t *self, s_probe_t *probe, bytes_t tree)
+s_check_cluster (const zgrid_client_t *self, s_probe_t *probe, bytes_t tree)
 {
     probe->connection->cluster = cluster_identity_read (tree);
-    probe->misnamed = !cluster_identity_accepts (&self->cluster, &probe->connection->cluster);
-    return !probe->misnamed;
+    probe->rejected = !cluster_identity_accepts (&self->cluster, &probe->connection->cluster);
+    return !probe->rejected;
 }
 
 //  Handles the first reply: cluster, session and view.
@@ -243,7 +241,8 @@ s_answered (zgrid_client_t *self, s_probe_t *probe)
         && wire_open (bytes_of (zmq_msg_data (&message), zmq_msg_size (&message)), &reader)
         && wire_next_reply (&reader, &reply) == WIRE_RECORD && reply.id == 1) {
         if (reply.status == ZGRID_OK && reply.value.kind == VALUE_TREE)
-            found = s_check_name (self, probe, reply.value.bytes) && s_receive_hello (self, reply.value.bytes)
+            found = s_check_cluster (self, probe, reply.value.bytes)
+                    && s_receive_hello (self, reply.value.bytes)
                     && s_accept_first (self, probe, reply.value.bytes);
         probe->again = reply.status == ZGRID_TRYAGAIN;
         probe->full = reply.status == ZGRID_BUSY;
@@ -268,7 +267,7 @@ static bool
 s_may_improve (const s_probe_t *probes, size_t count)
 {
     for (size_t at = 0; at < count; at++)
-        if (!probes[at].full && !probes[at].isolated && !probes[at].misnamed
+        if (!probes[at].full && !probes[at].isolated && !probes[at].rejected
             && !connection_denial (probes[at].connection))
             return true;
     return false;
@@ -338,13 +337,13 @@ s_make (zgrid_client_t *self, const char *endpoints, s_probe_t *probes)
     return count ? count : -ZGRID_MALFORMED;
 }
 
-//  Returns an error message if a server's cluster has another name, and otherwise NULL.
+//  Returns an error message if a server's cluster was rejected, and otherwise NULL.
 static const char *
 s_explain_mismatch (const zgrid_client_t *self, const s_probe_t *probes, int count)
 {
     static _Thread_local char s_text[CLUSTER_MISMATCH_SIZE];
     for (int at = 0; at < count; at++)
-        if (probes[at].misnamed) {
+        if (probes[at].rejected) {
             const connection_t *connection = probes[at].connection;
             cluster_identity_explain (&self->cluster, &connection->cluster, connection->endpoint, s_text);
             return s_text;

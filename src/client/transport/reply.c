@@ -4,11 +4,8 @@
 #include "client_impl.h"
 
 #include "base/tsan_annotate.h"
-#include "protocol/refusal.h"
 
 #define S_REAL_SIZE 9 // Bytes of an encoded float 64
-#define S_NEEDS_RELEASE_5                                                                                    \
-    "this request needs release 0.5 or later; upgrade the servers and run `zgrid upgrade finish`"
 #define S_RESULT_DROPPED "the request was executed, but the server no longer has its result"
 
 typedef struct {
@@ -53,21 +50,6 @@ s_read_real (answer_t *answer, double real)
     answer->copied = true;
 }
 
-//  Older servers reject some newer requests as malformed. Callers get BADOP for all that need an upgrade.
-static void
-s_report_old_server (answer_t *answer, unsigned op)
-{
-    zgrid_entry_t *entry = &answer->entry;
-    refusal_t reason = refusal_from_meta ((unsigned) entry->status, &answer->meta);
-    if (reason == REFUSAL_NO_KEEP_NX_IN_0_6)
-        entry->status = ZGRID_BADOP;
-    else if (reason == REFUSAL_NO_DELAY_IN_0_3 || (op == OP_JOBS && entry->status == ZGRID_BADOP)) {
-        entry->status = ZGRID_BADOP;
-        answer->meta.given |= META_error;
-        answer->meta.error = bytes_str ("this request needs release 0.4 or later; upgrade the servers");
-    }
-}
-
 static void
 s_fill_meta (answer_t *answer, unsigned op, const reply_t *reply)
 {
@@ -87,8 +69,6 @@ s_fill_meta (answer_t *answer, unsigned op, const reply_t *reply)
         answer->meta.given |= META_error;
         answer->meta.error = answer->meta.reason;
     }
-    if (entry->status == ZGRID_MALFORMED || entry->status == ZGRID_BADOP)
-        s_report_old_server (answer, op);
 }
 
 static void
@@ -271,11 +251,6 @@ s_receive_reply (zgrid_client_t *client, connection_t *connection, const reply_t
     if (answer.meta.given & META_dropped && !item->ignores_value
         && wire_expects_value (bytes_of (item->data, item->size), reply->status)) {
         reply_fail (client, item, ZGRID_MAYBE, S_RESULT_DROPPED);
-        return false;
-    }
-    if ((reply->status == ZGRID_MALFORMED || reply->status == ZGRID_BADOP) && client->level < CLIENT_LEVEL_0_5
-        && request_needs_release_5 (item)) {
-        reply_fail (client, item, ZGRID_BADOP, S_NEEDS_RELEASE_5);
         return false;
     }
     return s_finish (client, item, &answer);

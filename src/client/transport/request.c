@@ -8,12 +8,6 @@
 #define S_RECORD_MORE 2048   // Upper bound for a record without key, value and map name
 #define S_OPTIONS_MAX 4096   // Largest plausible size of the options; more is an error
 
-//  Programs of zgrid 0.1.0 know the fields before it, and do not initialise the padding after them
-_Static_assert(offsetof (zgrid_options_t, age_ms) >= offsetof (zgrid_options_t, fresh) + sizeof (uint64_t),
-               "what is new lies behind what was released");
-_Static_assert(offsetof (zgrid_options_t, ttl_if_new) >= offsetof (zgrid_options_t, read) + sizeof (uint64_t),
-               "the fields of release 0.3 follow the padding of release 0.2");
-
 //  TTL and expiry time.
 static int
 s_times (const zgrid_options_t *given, options_t *options)
@@ -47,7 +41,7 @@ s_conditions (const zgrid_options_t *given, options_t *options)
     return ZGRID_OK;
 }
 
-//  Fields of later releases follow the known ones. False: some are set.
+//  Returns false if the caller's struct is larger than ours, and sets a field that we do not know.
 static bool
 s_has_known_fields (const zgrid_options_t *given)
 {
@@ -82,7 +76,7 @@ request_options (const zgrid_client_t *client, const zgrid_options_t *given, opt
     int status = ZGRID_OK;
     zgrid_options_t same = ZGRID_OPTIONS_INIT;
     if (given && given->size != sizeof same) {
-        //  The caller was built for another release: missing fields are not set
+        //  The caller was compiled with another version of the header. Missing fields count as not set.
         if (!s_has_known_fields (given))
             return ZGRID_MALFORMED;
         memcpy (&same, given, given->size < sizeof same ? given->size : sizeof same);
@@ -93,7 +87,7 @@ request_options (const zgrid_client_t *client, const zgrid_options_t *given, opt
                          | (given->if_present ? OPT_xx : 0) | (given->if_greater ? OPT_gt : 0)
                          | (given->if_less ? OPT_lt : 0) | (given->want_old ? OPT_get : 0)
                          | (given->want_ttl ? OPT_withttl : 0) | (given->watch ? OPT_watch : 0)
-                         | (given->ttl_if_new ? OPT_newttl | OPT_must : 0);
+                         | (given->ttl_if_new ? OPT_newttl : 0);
         status = s_times (given, options);
         if (status == ZGRID_OK)
             status = s_conditions (given, options);
@@ -169,27 +163,11 @@ request_check (const zgrid_client_t *client, const record_t *record)
     return ZGRID_OK;
 }
 
-//  Returns true if release 0.3 would ignore one of these options, and so give a wrong result.
-static bool
-s_needs_release_4 (op_t op, option_set_t given)
-{
-    return (given & (OPT_delay | OPT_attempts)) || (op == OP_UPDATE && (given & OPT_TTLS))
-           || ((op == OP_TRANSACT || op == OP_EXEC) && (given & OPT_fence));
-}
-
 void
 request_encode (buf_t *out, const record_t *record)
 {
     size_t at = out->size;
-    const options_t *options = record->options;
-    options_t marked;
-    if (options && s_needs_release_4 (record->op, options->given)) {
-        marked = *options;
-        marked.given |= OPT_must;
-        marked.must_delay = true;
-        options = &marked;
-    }
-    wire_request (out, S_ID_ROOM, record->op, record->map, record->key, record->value, options);
+    wire_request (out, S_ID_ROOM, record->op, record->map, record->key, record->value, record->options);
     //  request_copy depends on this layout: an array head of one byte, then a number of nine
     assert (out->failed || ((out->data[at] & 0xf0) == 0x90 && out->data[at + 1] == 0xcf));
 }
@@ -217,32 +195,6 @@ request_open_transaction (bytes_t value, mp_reader_t *reader)
                    && mp_array (reader, &count)
                ? count
                : 0;
-}
-
-static bool
-s_is_transaction_record_of_release_4 (const request_t *record)
-{
-    options_t options;
-    const char *why;
-    if (record->op == OP_UPDATE)
-        return options_decode (record->options, &options, &why) && (options.given & OPT_queue);
-    return record->op == OP_GET || record->op == OP_PUT || record->op == OP_DEL || record->op == OP_ACK;
-}
-
-bool
-request_needs_release_5 (const client_request_t *item)
-{
-    mp_reader_t reader = mp_of (bytes_of (item->data, item->size));
-    request_t request;
-    if (item->op == OP_REQUEUE || item->op == OP_PREVIEW || item->op == OP_HELD)
-        return true;
-    if (wire_next_request (&reader, &request) != WIRE_RECORD || request.value.kind != VALUE_TREE)
-        return false;
-    uint32_t count = item->op == OP_TRANSACT ? request_open_transaction (request.value.bytes, &reader) : 0;
-    while (count-- && wire_next_request (&reader, &request) == WIRE_RECORD)
-        if (!s_is_transaction_record_of_release_4 (&request))
-            return true;
-    return item->op == OP_ACK; // Its value is an array only if it has a reason
 }
 
 //  Apart from its fences, a transaction is all reads, all writes or all claims, so the first other record

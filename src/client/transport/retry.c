@@ -451,7 +451,7 @@ retry_recall (zgrid_client_t *client, connection_t *connection, bool is_new)
     }
 }
 
-//  Avoids the endpoints at which a cluster with another name has answered.
+//  Avoids the endpoints at which a cluster has answered that is too old or has another name.
 static void
 s_handle_rejections (zgrid_client_t *client)
 {

@@ -75,7 +75,6 @@ session_accept (zgrid_client_t *client, const hello_t *hello)
     const client_session_t *present = session_find (client, client->guard);
     const client_session_t *other = session_find (client, client->guard_apart);
     bool apart = !s_wants (present, era);
-    client->level = hello->level;
     if (hello->clock) // Storage endpoints never send it
         client->clock_offset = hello->clock - wait_clock ();
     if (session.size != sizeof present->session || (apart && !s_wants (other, era)) || s_is (present, session)
@@ -88,7 +87,7 @@ session_accept (zgrid_client_t *client, const hello_t *hello)
     *self = (client_session_t) { .era = era, .apart = apart };
     memcpy (self->session, session.data, session.size);
     s_encode (self);
-    bool can_end = hello->bye && hello->partitions <= SLOT_COUNT;
+    bool can_end = hello->partitions <= SLOT_COUNT;
     client->session_uses[apart] = (session_use_t) { .partitions = can_end ? (uint32_t) hello->partitions
                                                                           : 0 };
     client->guard_last = number;

@@ -461,7 +461,7 @@ s_shake_hands (stream_t *self)
             s_deny (self, self->denial);
     } else if (s_send_handshake (self) && self->conn.peer.state == ZMTP_OPEN) {
         self->was_busy = false;
-        if (self->expected && self->expected->has_name)
+        if (self->expected && (self->expected->has_name || self->has_rejected))
             s_send_hello (self);
         else
             s_open (self);

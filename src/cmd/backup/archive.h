@@ -11,7 +11,7 @@
 #define ARCHIVE_PATH 4096
 
 //  Makes archive_now follow the cluster's time, by which the TTLs in a backup age. `cluster` is a fresh reply
-//  to CLUSTER, or NULL. Releases before 0.5 do not report their time.
+//  to CLUSTER, or NULL.
 void
     archive_follow_clock (json_t *cluster);
 //  The Unix time in milliseconds.

@@ -22,17 +22,16 @@
 #include "protocol/wire.h"
 #include "backup_follow.h"
 
-#define TRIES 100          // To read a partition, which fails when it moves or a map is destroyed
-#define PATIENCE_MS 15000  // Longer than ARCHIVE_IDLE: until a backup that has ended counts no more
-#define RESTS 9            // After each group it rests this many times as long as it has worked,
-#define REST_MAX 5         // but not longer than these seconds
-#define SLOWEST_RATE 2e6   // Bytes per second that even a slow member reads
-#define PAUSE_MS 100       // Between two tries
-#define QUEUE_SECONDS 3600 // How long it waits for another backup before it has started
-#define READS_MAX 10       // Of one partition whose changes keep getting lost
-#define BARRIER_SECONDS 60 // Total time for attempts at a barrier
-#define BARRIER_PAUSE 0.25 // Seconds between two attempts, so that writers are rarely paused
-#define BARRIER_LEVEL FEATURE_BACKUP_BARRIERS
+#define TRIES 100                // To read a partition, which fails when it moves or a map is destroyed
+#define PATIENCE_MS 15000        // Longer than ARCHIVE_IDLE: until a backup that has ended counts no more
+#define RESTS 9                  // After each group it rests this many times as long as it has worked,
+#define REST_MAX 5               // but not longer than these seconds
+#define SLOWEST_RATE 2e6         // Bytes per second that even a slow member reads
+#define PAUSE_MS 100             // Between two tries
+#define QUEUE_SECONDS 3600       // How long it waits for another backup before it has started
+#define READS_MAX 10             // Of one partition whose changes keep getting lost
+#define BARRIER_SECONDS 60       // Total time for attempts at a barrier
+#define BARRIER_PAUSE 0.25       // Seconds between two attempts, so that writers are rarely paused
 #define WAKE_MS 20               // While it waits, it checks this often whether changes have to be fetched
 #define BLOCK_BYTES (256u << 10) // Of changed entries in one block
 #define SMALL_FILE (256u << 10)  // Smaller files are synced at the end, when one commit covers them all
@@ -276,11 +275,7 @@ s_may_retry (const backup_t *self, int status, const char *why, bool last)
         && (status == ZGRID_BUSY || status == ZGRID_MISMATCH || status == ZGRID_TRYAGAIN
             || status == ZGRID_UNAVAILABLE || status == ZGRID_TIMEOUT))
         return true;
-    if (status == ZGRID_BADOP)
-        tool_complain (self->tool,
-                       "a member runs a release that does not support backups; see `zgrid upgrade`");
-    else
-        tool_fail (self->tool, status, *why ? why : NULL);
+    tool_fail (self->tool, status, *why ? why : NULL);
     return false;
 }
 
@@ -347,15 +342,6 @@ s_wait_for_piece (void *arg)
     return s_poll (arg);
 }
 
-static void
-s_warn_about_release (backup_t *self)
-{
-    if (self->manifest.partitions > 1)
-        tool_warn (self->tool, "a consistent backup needs release 0.3 on all members and format level 3; see "
-                               "`zgrid upgrade`");
-    self->follows = false;
-}
-
 //  Tries once to read the next group of partitions. Returns a status, which *why explains.
 static int
 s_read_group (backup_t *self, const char **why)
@@ -369,9 +355,7 @@ s_read_group (backup_t *self, const char **why)
     *why = self->follower.error;
     if (self->follower.failed)
         return SNAPSHOTS_STOPPED;
-    if (status == ZGRID_MALFORMED || status == ZGRID_BADOP)
-        s_warn_about_release (self);
-    else if (status != ZGRID_OK)
+    if (status != ZGRID_OK)
         return status;
     *why = snapshots->error;
     return snapshots_read_group (snapshots);
@@ -707,12 +691,12 @@ s_verify (const backup_t *self)
 
 //  Tells the cluster about the backup, for the alert on old backups. The backup is good even if this fails.
 static void
-s_record_time (const backup_t *self, json_t *tree)
+s_record_time (const backup_t *self)
 {
     char seconds[24];
     zgrid_entry_t entry;
     //  A backup of one map must not silence the alert
-    if (cluster_number (tree, "level") < 3 || self->manifest.map.size || self->degraded)
+    if (self->manifest.map.size || self->degraded)
         return;
     snprintf (seconds, sizeof seconds, "%" PRIu64, archive_now () / 1000);
     if (cluster_order (self->tool, (const char *[]) { "backup", "done", seconds }, 3, &entry) != ZGRID_OK)
@@ -794,8 +778,6 @@ s_prepare (backup_t *self, json_t *tree)
                                       .wait = s_wait_for_piece,
                                       .arg = self };
     self->follows = !self->only_ap;
-    if (self->follows && cluster_number (tree, "level") < BARRIER_LEVEL)
-        s_warn_about_release (self);
     return (self->keys && self->partitions && self->follower.cut
             && snapshots_open (&self->snapshots, partitions))
            || s_report_no_memory (self);
@@ -835,7 +817,7 @@ s_back_up (backup_t *self, json_t *tree, const char *folder)
            && archive_out_publish (&self->out, folder);
     if (!good)
         return false;
-    s_record_time (self, tree);
+    s_record_time (self);
     json_t *summary = !self->tool->json ? NULL
                                         : json_pack ("{s:I, s:I, s:f}", "entries", (json_int_t) self->entries,
                                                      "bytes", (json_int_t) self->bytes, "seconds", seconds);

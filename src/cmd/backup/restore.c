@@ -7,7 +7,6 @@
 #include <sys/param.h>
 #include <time.h>
 
-#include "protocol/feature.h"
 #include "cluster/view/view.h"
 #include "cmd/zgrid/queries/cluster.h"
 #include "cmd/zgrid/command_line/commands.h"
@@ -55,7 +54,6 @@ typedef struct {
     uint64_t entries, lasting;    // Keys sent; CP entries without a TTL, including those of companions
     uint64_t bytes;               // Of complete files
     uint64_t last_token;          // The largest fencing token that the backup's cluster had granted
-    unsigned level;               // The cluster's format level
     progress_t progress;
     bool failed; // Reported
     int status;  // Of the first failure
@@ -287,11 +285,6 @@ s_send_last_token (restore_t *self)
     options.ttl_ms = 1;
     if (self->last_token < LOCK_CLOCK_BASE)
         return true;
-    if (self->level < LOCK_CLOCK_LEVEL) {
-        tool_complain (self->tool, "warning: new lock tokens are smaller than those in the backup until you "
-                                   "run `zgrid upgrade finish`");
-        return true;
-    }
     bool good = s_land_most (self, 0);
     for (uint32_t partition = 0; good && partition < self->partitions; partition++)
         good = s_send (self, "restore", zgrid_str (self->keys[partition]), NULL, options);
@@ -505,10 +498,6 @@ s_look (restore_t *self, int *code)
     if (!tree)
         return false;
     self->partitions = (uint32_t) cluster_number (tree, "partitions");
-    self->level = (unsigned) cluster_number (tree, "level");
-    if (self->manifest.needs_level_5 && self->level < FEATURE_MANY_FENCES)
-        return tool_reject (
-            self->tool, "the backup needs format level 5; run `zgrid upgrade finish`. Nothing was restored");
     self->keys = cluster_partition_keys (self->partitions);
     self->batches = calloc (self->partitions, sizeof *self->batches);
     return (self->keys && self->batches) || s_fail (self, ZGRID_NOMEM, NULL);
@@ -559,7 +548,7 @@ s_check_scope (const restore_t *self)
                         (int) map.size, (const char *) map.data, (int) map.size, (const char *) map.data);
 }
 
-//  Earlier releases wrote a backup without partitions if the member that they asked was starting.
+//  A stored backup can lack partitions if the member that it was read from was still starting.
 static bool
 s_has_partitions (const restore_t *self)
 {

@@ -21,7 +21,7 @@ typedef struct {
     bytes_t map; // Empty for all maps
     uint64_t now;
     bool found; // The backup mentions the map, even if all its entries have expired
-    bool has_collections, needs_level_4;
+    bool has_collections;
     uint64_t entries, memory;
     size_t largest_key, largest_value;
 } s_contents_t;
@@ -73,7 +73,6 @@ s_measure (void *arg, const archive_part_t *part, archive_what_t what, bytes_t c
         }
         bool is_hidden = is_companion (map.name), of_collection = is_hidden || entry.is_collection;
         self->has_collections = self->has_collections || of_collection;
-        self->needs_level_4 = self->needs_level_4 || part->needs_level_4;
         //  The job in an expired lease returns to its queue.
         if (entry.left && part->moment + entry.left <= self->now && !is_hidden)
             continue;
@@ -246,7 +245,7 @@ s_hello (zgrid_client_t *client)
     return member_link_fetch (member_link_of (client), "HELLO", NULL);
 }
 
-//  A limit of 0 means none. That is also assumed of members that do not answer or run an older release.
+//  A limit of 0 means none. That is also assumed of members that do not answer.
 static void
 s_add_limit (uint64_t *sum, json_int_t limit)
 {
@@ -459,14 +458,8 @@ s_check_room (const tool_t *tool, const restore_plan_t *plan, const s_contents_t
 }
 
 static bool
-s_allows_collections (const tool_t *tool, const restore_plan_t *plan, const s_contents_t *contents)
+s_allows_collections (const tool_t *tool, const restore_plan_t *plan)
 {
-    if (contents->needs_level_4 && cluster_number (plan->cluster, "level") < FEATURE_STALE_INDEX)
-        return tool_reject (
-            tool, "the backup needs format level 4; run `zgrid upgrade finish`. Nothing was restored");
-    if (cluster_number (plan->cluster, "level") < COLLECTION_LEVEL)
-        return tool_reject (tool, "the backup has collections, and %s. Nothing was restored",
-                            refusal_text (REFUSAL_NEEDS_COLLECTIONS));
     return strcmp (cluster_text (plan->settings, "mode"), "ap") != 0
            || tool_reject (tool,
                            "map %s has collections in the backup, but is now an AP map, which cannot hold "
@@ -520,7 +513,7 @@ restore_check (tool_t *tool, restore_plan_t *plan)
                        tool->map);
         return EXIT_NO;
     }
-    if (contents.has_collections && !s_allows_collections (tool, plan, &contents))
+    if (contents.has_collections && !s_allows_collections (tool, plan))
         return EXIT_REFUSED;
     s_capacity_t capacity = s_capacity (tool, plan->cluster);
     plan->value_max = capacity.value_max;

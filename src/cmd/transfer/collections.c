@@ -71,9 +71,6 @@ s_receive (void *arg, const char *command, copy_reply_t *reply)
     if (status == ZGRID_WRONGTYPE || status == ZGRID_MISMATCH
         || (status == ZGRID_OK && is_query && entry->version == 0))
         status = ZGRID_NOTFOUND;
-    //  Release 0.3 does not know this command, and has no queue marks.
-    if (status == ZGRID_MALFORMED && strcmp (command, "ISQUEUE") == 0)
-        status = ZGRID_NOTFOUND;
     *reply = (copy_reply_t) { status, bytes_of (entry->value.data, entry->value.size), entry->integer,
                               entry->version, self->sent_at };
     return status == ZGRID_OK || status == ZGRID_NOTFOUND || status == ZGRID_TOOBIG
@@ -82,7 +79,6 @@ s_receive (void *arg, const char *command, copy_reply_t *reply)
                          entry->error ? entry->error : zgrid_status_text (status));
 }
 
-//  Release 0.3 ignores the option. The reader then notices a change by the versions of the replies.
 static bool
 s_hold (void *arg, bytes_t key, bool *is_held)
 {

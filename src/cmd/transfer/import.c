@@ -72,7 +72,6 @@ s_check_map (import_t *self, import_map_t *map)
     if (!s_name_map (self, map) || !target_check_map (&self->target, map->name, &size))
         return false;
     map->refusal = target_collection_refusal (&self->target, map->name);
-    map->skips_groups = target_probe_level_4 (self->target.client, map->name) == ZGRID_MALFORMED;
     map->needs_prune = size > 0 && (s_options.follow || s_options.replace);
     //  If the source has restarted without its data, the target may hold the only copy
     if (map->needs_prune && source_key_count (self->source) == 0)
@@ -303,9 +302,6 @@ s_warn_about_source (const import_t *self)
     if (source->nodes[0].role.is_replica)
         tool_warn (self->tool, "the source is a replica, so it may lack the latest writes; before you switch "
                                "over, check that it has caught up with its primary");
-    if (source->lists_kept)
-        tool_warn (self->tool, "the source runs zgrid 0.6, so any kept entries are copied as permanent ones; "
-                               "to leave them out, use `zgrid mirror` or `zgrid dump`");
     if (source->rdb && strstr (self->tool->operands[0], ".base.rdb"))
         tool_warn (self->tool,
                    "this is the base of an append-only file, and lacks the writes in the other files; "

@@ -24,7 +24,6 @@ typedef struct {
     //  Redis does not report changes of consumer groups, so --follow copies all streams again at its end.
     copy_batch_t streams;
     uint32_t distinct_streams; // When they were last counted
-    bool skips_groups;         // The target is below format level 4
 } import_map_t;
 
 typedef struct {

@@ -10,7 +10,6 @@
 #include "import.h"
 
 #define PREVIEW_WARNINGS_MAX 20
-#define DEFAULT_DATABASES 16
 #define NAME_MAX_BYTES 64
 
 typedef struct {
@@ -53,7 +52,6 @@ s_on_field_ttl (void *arg, bytes_t key)
               "zgrid has no TTLs for hash fields, so these fields will not expire; use separate keys");
 }
 
-//  Sets *count to 0 for a target of release 0.3, which does not report it.
 static bool
 s_count_target_databases (import_t *import, uint64_t *count)
 {
@@ -76,8 +74,7 @@ s_check_database_number (s_audit_t *self, const source_keyspace_t *keyspace, uin
     char name[TARGET_MAP_MAX + URL_WORD_MAX], reason[256];
     uint64_t number = strtoull (keyspace->name, NULL, 10);
     snprintf (name, sizeof name, "%s:%s", self->import->target.gateway_map, keyspace->name);
-    if (!keyspace->census.keys || strcmp (name, self->map) != 0
-        || number < (databases ? databases : DEFAULT_DATABASES))
+    if (!keyspace->census.keys || strcmp (name, self->map) != 0 || number < databases)
         return;
     snprintf (reason, sizeof reason,
               "Redis clients cannot select database %" PRIu64 "%s; set gateway.databases to at least %" PRIu64
@@ -251,10 +248,6 @@ s_audit_commands (s_audit_t *self)
     if (good)
         s_report_commands (self, calls);
     json_decref (calls);
-    if (good && import->map_count && import->maps[0].skips_groups)
-        tool_warn (import->tool,
-                   "the target is below format level 4, so it lacks further commands, such as those for "
-                   "consumer groups; upgrade its members and run `zgrid upgrade finish`");
     return good;
 }
 

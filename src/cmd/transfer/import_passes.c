@@ -158,9 +158,8 @@ s_on_entry (void *arg, const copy_entry_t *found, const char *unsupported)
     if (import->following && entry.present && entry.type == COPY_STREAM
         && !s_remember_stream (self, entry.key))
         return copy_out_of_memory (&import->error);
-    if (reason || (entry.present && entry.has_groups && self->map->skips_groups))
-        s_skip (self, entry.key,
-                reason ? reason : "consumer groups need format level 4; the entries are copied");
+    if (reason)
+        s_skip (self, entry.key, reason);
     self->tally.without_ttl += reason || (entry.present && !entry.expires_at);
     self->tally.not_stored += reason != NULL;
     if (self->kind == PASS_CHECK) {
@@ -206,7 +205,6 @@ s_begin (s_pass_t *self, import_t *import, import_map_t *map, s_kind_t kind)
     *self = (s_pass_t) { .import = import, .map = map, .kind = kind };
     bool needs_elements = kind <= PASS_COPY_CHANGES || kind == PASS_CHECK || kind == PASS_COMPARE;
     copy_read_options_t collections = { .keys_only = !needs_elements || map->refusal,
-                                        .skips_groups = map->skips_groups,
                                         .element_max = import->target.value_max };
     self->sink = (source_sink_t) { s_on_entry, s_on_page, !import->following, self, collections };
 }

@@ -37,7 +37,7 @@ s_probe (const snapshots_t *self, uint32_t partitions)
         int status = futures[at] && zgrid_future_wait (futures[at], 0)
                          ? zgrid_future_entry (futures[at])->status
                          : ZGRID_NOMEM;
-        is_answered = is_answered && (status == ZGRID_OK || status == ZGRID_BADOP); // Before release 0.3
+        is_answered = is_answered && status == ZGRID_OK;
         zgrid_future_destroy (&futures[at]);
     }
     return is_answered;

@@ -77,7 +77,6 @@ struct source {
     source_rdb_t *rdb; // Set if the source is a file
     uint64_t roles_checked_at;
     bool cluster, is_zgrid;
-    bool lists_kept; // A server may have kept entries, but cannot leave them out
     uint16_t slot_owners[SLOT_COUNT];
     uint64_t swaps; // A checksum of the SWAPDB counters
     //  Olric

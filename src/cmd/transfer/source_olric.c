@@ -76,19 +76,15 @@ s_add_fragment (source_t *self, const char *name, const json_t *stats, bool skip
     return source_add_keyspace (self, &keyspace);
 }
 
-//  The source may be a zgrid member, which speaks Olric's protocol too. Olric rejects both commands.
+//  The source may be a zgrid member, which speaks Olric's protocol too. Olric rejects this command.
 static bool
-s_skip_kept (source_t *self, resp_client_t *client, bool *skips_kept)
+s_skip_kept (resp_client_t *client, bool *skips_kept)
 {
     resp_token_t token;
     resp_client_command (client, "CLIENT", "SKIP-KEPT", "ON");
     if (!resp_client_next (client, &token))
         return false;
     *skips_kept = token.type == TOKEN_STRING;
-    resp_client_command (client, "INFO", "server");
-    if (!resp_client_next (client, &token))
-        return false;
-    self->lists_kept |= token.type == TOKEN_STRING && source_info_lists_kept (token.text);
     return true;
 }
 
@@ -97,7 +93,7 @@ s_count_keys (source_t *self, resp_client_t *client)
 {
     resp_token_t token;
     bool skips_kept;
-    if (!s_skip_kept (self, client, &skips_kept))
+    if (!s_skip_kept (client, &skips_kept))
         return false;
     resp_client_command (client, "STATS");
     if (!resp_client_expect (client, TOKEN_STRING, "STATS", &token))

@@ -79,15 +79,25 @@ s_identify (source_t *self)
     return source_redis_select (&self->nodes[0], database) && source_add_database (self, database);
 }
 
+//  Kept entries belong to their owners, so they must not be copied as permanent ones.
+static bool
+s_skip_kept (source_t *self, source_node_t *node)
+{
+    resp_token_t token;
+    resp_client_command (node->client, "CLIENT", "SKIP-KEPT", "ON");
+    return resp_client_next (node->client, &token)
+           && (token.type == TOKEN_STRING
+               || copy_fail (self->config.error, ZGRID_BADOP,
+                             "the source is a zgrid server that rejects CLIENT SKIP-KEPT, so it is too old; "
+                             "upgrade it, or copy its data with the zgrid tool of its own release"));
+}
+
 static bool
 s_count_keys (source_t *self, source_node_t *node, bool *counts_writes)
 {
     bytes_t info;
-    if (self->is_zgrid) { // Releases before 0.7 reply with an error
-        resp_client_command (node->client, "CLIENT", "SKIP-KEPT", "ON");
-        if (!resp_client_skip (node->client, 1))
-            return false;
-    }
+    if (self->is_zgrid && !s_skip_kept (self, node))
+        return false;
     //  After this command, a zgrid member scans and counts only its own keys, whichever port it is on.
     if (self->is_zgrid && self->cluster) {
         resp_token_t token;
@@ -97,7 +107,6 @@ s_count_keys (source_t *self, source_node_t *node, bool *counts_writes)
     }
     if (!source_redis_info (node->client, NULL, &info) || !source_watch_role (self, node, info))
         return false;
-    self->lists_kept |= source_info_lists_kept (info);
     bool keeps_expired = self->is_zgrid || source_keeps_expired_keys (info);
     //  Every write raises the first field, and only a save lowers it
     const bytes_t fields[] = { source_info_field (info, "rdb_changes_since_last_save"), bytes_str (" "),

@@ -114,19 +114,7 @@ target_collection_refusal (copy_target_t *self, const char *map)
 {
     zgrid_bytes_t key = zgrid_str ("-"), words = zgrid_str ("\x91\xa4LLEN"); // ["LLEN"] as MessagePack
     int status = zgrid_client_call (self->client, "QUERY", map, &key, &words, NULL, NULL);
-    if (status == ZGRID_BADOP)
-        return "the target is below format level 3, which collections need; upgrade all of its members and "
-               "run `zgrid upgrade finish`";
     return status == ZGRID_NOT_IN_AP_MODE ? "an AP map cannot hold collections; use a CP map" : NULL;
-}
-
-int
-target_probe_level_4 (zgrid_client_t *client, const char *map)
-{
-    zgrid_bytes_t key = zgrid_str ("zgrid.probe"),
-                  words = zgrid_str ("\x93\xa6XREADY\xa1-\xa1>"); // ["XREADY", "-", ">"]
-    int status = zgrid_client_call (client, "QUERY", map, &key, &words, NULL, NULL);
-    return status == ZGRID_MISMATCH || status == ZGRID_WRONGTYPE ? ZGRID_OK : status; // The group is missing
 }
 
 const char *

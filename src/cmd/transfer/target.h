@@ -81,11 +81,6 @@ target_check_replaceable (copy_target_t *self, const char *map);
 const char *
 target_collection_refusal (copy_target_t *self, const char *map);
 
-//  Finds out whether a cluster has consumer groups, and thus format level 4, without the monitor permission.
-//  Returns ZGRID_OK if it has, ZGRID_MALFORMED if it has not, or the reason why that is unknown.
-int
-target_probe_level_4 (zgrid_client_t *client, const char *map);
-
 //  Returns the reason why the target cannot store an entry, or NULL.
 const char *
 target_refusal (const copy_target_t *self, const copy_entry_t *entry);

@@ -83,12 +83,11 @@ s_remove_default_ttls (copy_target_t *self, const char *map, const copy_batch_t 
 
 static const zgrid_bytes_t s_any_owner = { "any", 3 };
 
-//  A cluster without kept entries returns BADOP.
 static bool
 s_count_unkept (copy_target_t *self, const char *map, const zgrid_entry_t *reply)
 {
     self->unkept += reply->status == ZGRID_OK;
-    return reply->status == ZGRID_OK || reply->status == ZGRID_NOTFOUND || reply->status == ZGRID_BADOP
+    return reply->status == ZGRID_OK || reply->status == ZGRID_NOTFOUND
            || target_fail (self, reply->status, map, reply->error);
 }
 

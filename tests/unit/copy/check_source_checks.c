@@ -33,13 +33,6 @@ TEST (replicas_and_paused_servers_keep_expired_keys)
     ck_assert (!source_keeps_expired_keys (bytes_str (PRIMARY "paused_actions:none\r\n")));
 }
 
-TEST (only_zgrid_0_6_cannot_omit_its_kept_entries)
-{
-    ck_assert (source_info_lists_kept (bytes_str (PRIMARY "zgrid_version:0.6.0\r\n")));
-    ck_assert (!source_info_lists_kept (bytes_str (PRIMARY "zgrid_version:0.7.0\r\n")));
-    ck_assert (!source_info_lists_kept (bytes_str (PRIMARY)));
-}
-
 TEST (a_source_must_keep_its_role_link_and_data_set)
 {
     static const char *const cases[][3] = {

@@ -136,12 +136,6 @@ s_parse_page (s_reader_t *self, s_cursor_t *cursor, bytes_t value)
 }
 
 static bool
-s_needs_groups (const s_reader_t *self, const s_cursor_t *cursor)
-{
-    return cursor->page.has_groups && !self->options->skips_groups;
-}
-
-static bool
 s_parse_stream_info (s_reader_t *self, s_cursor_t *cursor, bytes_t value)
 {
     mp_reader_t reply = mp_of (value);
@@ -164,7 +158,7 @@ s_parse_stream_info (s_reader_t *self, s_cursor_t *cursor, bytes_t value)
             wire_add_bytes (&self->elements, text);
         }
     }
-    if (s_needs_groups (self, cursor))
+    if (cursor->page.has_groups)
         copy_groups_add_counters (&self->elements, value);
     return true;
 }
@@ -342,7 +336,7 @@ s_read_pages (s_reader_t *self, s_cursor_t *cursor, int *status, bool *is_one_pa
         s_request_page (self, cursor);
         if (!s_receive_page (self, cursor, status))
             return false;
-        if (*status == ZGRID_OK && s_needs_groups (self, cursor))
+        if (*status == ZGRID_OK && cursor->page.has_groups)
             return s_read_groups (self, cursor, status);
         if (*status == ZGRID_TOOBIG && cursor->count > 1)
             *cursor = before;
@@ -409,8 +403,7 @@ s_receive_first_page (s_reader_t *self, s_cursor_t *cursor)
     if (!s_receive_page (self, cursor, &status))
         return false;
     if (status == ZGRID_NOTFOUND
-        || (status == ZGRID_OK && !cursor->page.more && !cursor->page.changed
-            && !s_needs_groups (self, cursor)))
+        || (status == ZGRID_OK && !cursor->page.more && !cursor->page.changed && !cursor->page.has_groups))
         return s_emit_page (self, cursor, status);
     *cursor = start;
     cursor->count = s_next_count (self, start.count, status, PAGE_ELEMENTS_MAX);

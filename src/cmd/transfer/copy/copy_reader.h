@@ -19,7 +19,6 @@ typedef struct {
     bool keys_only;         // Collections are reported without their elements and TTLs
     bool finds_queues;      // The connection supports zgrid's ISQUEUE
     bool accepts_changed;   // If no consistent state can be read, a mixed one is delivered as `changed`
-    bool skips_groups;      // Consumer groups are not read
     uint64_t element_max;   // A collection with a larger element is unsupported; 0 for no limit
     copy_batch_t *deferred; // If set, it receives the keys of large collections, which are not read
 } copy_read_options_t;

@@ -48,12 +48,6 @@ source_keeps_expired_keys (bytes_t info)
     return s_is_replica (info) || (paused.size && !bytes_is (paused, "none"));
 }
 
-bool
-source_info_lists_kept (bytes_t info)
-{
-    return bytes_has_prefix (source_info_field (info, "zgrid_version"), "0.6.");
-}
-
 static bool
 s_has_lost_link (bytes_t info)
 {

@@ -33,10 +33,6 @@ source_missing_keys (const source_census_t *census, const source_tally_t *tally,
 bool
 source_keeps_expired_keys (bytes_t info);
 
-//  Returns true if INFO shows a release of zgrid that has kept entries, but cannot leave them out of a scan.
-bool
-source_info_lists_kept (bytes_t info);
-
 //  The replication state of a Redis server. Initialize with zeros.
 typedef struct {
     bool is_known, is_replica;

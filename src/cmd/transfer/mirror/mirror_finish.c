@@ -290,8 +290,7 @@ mirror_take_over (const tool_t *tool, copy_target_t *target, const char *const *
             return false;
     uint64_t jobs = result.returned, lost = result.lost;
     if (lacks_leases)
-        tool_warn (tool, "any jobs that were leased are missing, because the copy began below format "
-                         "level 4 or with release 0.3");
+        tool_warn (tool, "any jobs that were leased are missing, because the copy began without them");
     if (lost)
         tool_warn (tool,
                    "leased jobs are missing, because they exceed the target's limits.value_max "

@@ -102,11 +102,11 @@ mirror_jobs_write (copy_target_t *target, const copy_batch_t *leases, bool prese
 }
 
 bool
-mirror_jobs_note_reported (copy_target_t *target, const char *map, bool are_reported)
+mirror_jobs_note_reported (copy_target_t *target, const char *map)
 {
     s_key_t key;
     bytes_t empty = bytes_str ("");
-    const copy_entry_t entry = { s_make_key (key, map, empty, empty), empty, .present = are_reported };
+    const copy_entry_t entry = { s_make_key (key, map, empty, empty), empty, .present = true };
     return target_add (target, MIRROR_STATE_MAP, &entry) && target_flush (target, MIRROR_STATE_MAP);
 }
 

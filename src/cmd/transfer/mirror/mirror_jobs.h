@@ -30,11 +30,11 @@ mirror_jobs_add_change (copy_batch_t *leases, const char *map, const zgrid_chang
 bool
 mirror_jobs_write (copy_target_t *target, const copy_batch_t *leases, bool present);
 
-//  Records whether the source reported leases when a map's copy began. Upgrading it later does not help,
-//  because a watch that resumes never gets the leases from before its cursor.
+//  Records that a map's copy includes all leases, because it begins with a snapshot that reports them.
 bool
-mirror_jobs_note_reported (copy_target_t *target, const char *map, bool are_reported);
-//  Returns false if that is not certain, as for a copy that the mirror of release 0.3 began.
+mirror_jobs_note_reported (copy_target_t *target, const char *map);
+//  Returns false if the target lacks that record. Its copy may then lack leases, because a watch that resumes
+//  never gets those from before its cursor.
 bool
 mirror_jobs_are_reported (copy_target_t *target, const char *map);
 

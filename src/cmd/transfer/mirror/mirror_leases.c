@@ -23,8 +23,8 @@ s_fail (const s_reader_t *self, int status, const char *why)
     if (status == ZGRID_DENIED)
         return copy_fail (
             self->target->error, status,
-            "the target has not taken over, because the copy began below format level 4 or with "
-            "release 0.3, and reading its leased jobs needs the admin permission; run this command as an "
+            "the target has not taken over, because the copy began without the source's leased "
+            "jobs, and reading them needs the admin permission; run this command as an "
             "admin of the source, or run `zgrid promote` against the target to do without those jobs");
     return copy_fail (self->target->error, status,
                       "the target has not taken over, because the source's leased jobs cannot be read: %s; "

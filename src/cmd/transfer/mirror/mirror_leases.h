@@ -1,5 +1,5 @@
-//  mirror_leases: reads the leased jobs that a source's watches have not reported. Below format
-//  level 4, the only way to see them is a snapshot of each partition, as for a backup.
+//  mirror_leases: reads the source's leased jobs from a snapshot of each partition, as a backup does. This
+//  completes a stored copy that began without them (see mirror_jobs_are_reported).
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef ZGRID_MIRROR_LEASES_H_INCLUDED
 #define ZGRID_MIRROR_LEASES_H_INCLUDED

@@ -452,12 +452,8 @@ s_begin_session (mirror_map_t *self)
 {
     bool resumed;
     if (!s_connect (self) || (!self->checked && !s_check (self))
-        || (self->wrote_without_lock && !s_repair_late_write (self)) || !s_check_not_finished (self))
-        return false;
-    //  Watches report leases from level 4 on. The level may rise at any time, so it is checked first.
-    int probe = target_probe_level_4 (self->source, self->name);
-    if ((probe != ZGRID_MALFORMED && !s_check_source (self, probe)) || !s_lock (self)
-        || !s_open_watch (self, &resumed))
+        || (self->wrote_without_lock && !s_repair_late_write (self)) || !s_check_not_finished (self)
+        || !s_lock (self) || !s_open_watch (self, &resumed))
         return false;
     if (resumed)
         return true;
@@ -474,9 +470,8 @@ s_begin_session (mirror_map_t *self)
     self->has_reported_loss = false;
     s_publish (self);
     return target_scan (&self->target, self->name, false, s_delete_extra_keys, self)
-           && s_note_write (self,
-                            mirror_jobs_forget (&self->state, self->name)
-                                && mirror_jobs_note_reported (&self->state, self->name, probe == ZGRID_OK))
+           && s_note_write (self, mirror_jobs_forget (&self->state, self->name)
+                                      && mirror_jobs_note_reported (&self->state, self->name))
            && s_save_cursor (self);
 }
 

@@ -137,10 +137,6 @@ s_recover_all (tool_t *self)
         json_int_t before = left;
         int status = cluster_order (self, (const char *[]) { "recover", "all", "accept-data-loss" }, 3,
                                     &entry);
-        if (status == ZGRID_NOTFOUND)
-            return tool_report (
-                self, status,
-                "the coordinator's release is too old for --all; recover each partition by number");
         if (status != ZGRID_OK)
             return cluster_refused (self, status, &entry);
         left = s_count_lost (self, &code);

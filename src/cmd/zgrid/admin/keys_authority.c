@@ -94,7 +94,7 @@ s_find_in_contexts (const tool_t *tool, char path[PATH_ROOM], const char *name)
     return found;
 }
 
-//  Older scripts give --key to `keys new` but not to `keys tls`, so the search goes beyond that option. It
+//  A script may give --key to `keys new` but not to `keys tls`, so the search goes beyond that option. It
 //  cannot pick a wrong key, because the key must match the certificate.
 static bool
 s_find (const tool_t *tool, const char *directory, char path[PATH_ROOM], const char *name)

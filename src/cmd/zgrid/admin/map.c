@@ -12,8 +12,6 @@
 #include "cmd/zgrid/command_line/removal.h"
 #include "cmd/zgrid/command_line/text_table.h"
 
-#define LEVEL_OF_0_5 5 // The newest format level at which a coordinator can run release 0.5
-
 static struct {
     bool yes, all;
     const char *mode, *min_sync;
@@ -41,11 +39,11 @@ s_map_json (json_t *map)
     return object;
 }
 
-//  Scripts read the list by the position of its columns, so only a terminal gets those of later releases.
+//  Scripts read the list by the position of its columns, so only a terminal gets those after `events`.
 static bool
 s_has_column (unsigned number)
 {
-    return map_settings_list[number].level == 1 || terminal_is_attached (stdout);
+    return number <= MAP_SETTING_events || terminal_is_attached (stdout);
 }
 
 static void
@@ -247,18 +245,9 @@ s_reset (tool_t *self, const char *name)
     durability_warn_weakened (self, name, &before, &after);
     if (after.min_sync == 1)
         return code;
-    //  A coordinator of release 0.5 resets the min_sync of a protected map too, so it is set again.
     char text[MAP_WORD_MAX];
-    zgrid_entry_t reply;
-    const char *words[] = { "map", name, "min_sync",
-                            map_setting_print (MAP_SETTING_min_sync, after.min_sync, text) };
-    status = cluster_number (cluster, "level") > LEVEL_OF_0_5 ? ZGRID_OK
-                                                              : cluster_order (self, words, 4, &reply);
-    tool_warn (self,
-               status == ZGRID_OK
-                   ? "map %s keeps min_sync %s, because it is protected; use `zgrid map set` to change that"
-                   : "map %s may have lost its min_sync of %s; check it with `zgrid map show`",
-               name, text);
+    tool_warn (self, "map %s keeps min_sync %s, because it is protected; use `zgrid map set` to change that",
+               name, map_setting_print (MAP_SETTING_min_sync, after.min_sync, text));
     return code;
 }
 

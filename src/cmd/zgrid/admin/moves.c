@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "protocol/feature.h"
 #include "cluster/view/view.h"
 #include "cmd/zgrid/queries/cluster.h"
 #include "cmd/zgrid/command_line/commands.h"
@@ -112,7 +111,6 @@ typedef struct {
     const char *name;   // Of the member, or its id
     char id[20];        // "": no such member was seen yet
     bool leaving;       // It was seen leaving
-    bool lingers;       // It must not be stopped until it has left, because it compares its former replicas
     bool has_warned;    // About its unconfirmed writes
     bool has_explained; // That it waits for a comparison
     double since;
@@ -228,12 +226,9 @@ s_judge_drain (void *arg, json_t *tree, migration_progress_sample_t *sample, cha
     }
     if (strcmp (status, "LEAVING") == 0) {
         self->leaving = true;
-        if (left == 0 && self->lingers)
+        //  It must not be stopped until it has left, because it compares its former replicas.
+        if (left == 0)
             return s_judge_saved_replicas (self, cluster_text (member, "name"), why, room);
-        if (left == 0) {
-            snprintf (why, room, "%s holds no more data and can be stopped", self->name);
-            return EXIT_DONE;
-        }
         if (s_has_heir (tree, self->id))
             return -1;
         snprintf (why, room,
@@ -280,7 +275,6 @@ COMMAND (drain, HELP_ADMIN + 4, 1, 1,
     if (s_has_twins (tree, drain.name, why, sizeof why))
         return s_print_result (tool, EXIT_NO, why);
     json_t *member = s_follow (&drain, tree);
-    drain.lingers = cluster_number (tree, "level") >= FEATURE_CONTENTS_CHECK;
     bool stays = member && !s_has_heir (tree, drain.id);
     if (s_options.cancel)
         return cluster_carry_out (tool, (const char *[]) { "drain", drain.name, "cancel" }, 3);
@@ -288,7 +282,7 @@ COMMAND (drain, HELP_ADMIN + 4, 1, 1,
         return s_print_result (tool, EXIT_NO, "no other member can take over its data");
     if (member && !cluster_flag (member, "witness"))
         durability_warn_drain (tool, tree, drain.id);
-    if (member && (!drain.lingers || s_options.no_wait)) // Its findings leave the cluster with it
+    if (member && s_options.no_wait) // Its findings leave the cluster with it
         verify_warn_about_saved_replicas (tool, cluster_text (member, "name"));
     const char *words[] = { "drain", drain.name };
     if (s_options.no_wait)

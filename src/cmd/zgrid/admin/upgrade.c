@@ -61,10 +61,6 @@ static void
 s_print (json_t *tree)
 {
     json_int_t level = cluster_number (tree, "level"), known = cluster_number (tree, "level_known");
-    if (level == 0) {
-        puts ("this server runs release 0.1, which does not report format levels; connect to a newer member");
-        return;
-    }
     printf ("format level %lld; this server supports levels up to %lld\n", (long long) level,
             (long long) known);
     text_table_t table = { 0 };
@@ -75,8 +71,6 @@ s_print (json_t *tree)
         known = least > known ? least : known; // The member that answered may still run the old release
         if (least)
             text_table_add (&table, "supports level %lld\n", (long long) least);
-        else if (cluster_flag (member, "confirmed"))
-            text_table_add (&table, "has not reported its supported levels (release 0.1 never does)\n");
         else
             text_table_add (&table, "does not answer\n");
     }
@@ -141,8 +135,7 @@ s_print_done (const tool_t *self, const zgrid_entry_t *reply)
     return EXIT_DONE;
 }
 
-//  A coordinator of release 0.2 knows no level above its own, so it would report success in the middle of an
-//  upgrade. The tool therefore looks for members that were left behind before it sends the request.
+//  Asks the members first, so that it can name those that are not upgraded, and wait for one that restarts.
 static int
 s_finish (tool_t *self)
 {
@@ -156,7 +149,7 @@ s_finish (tool_t *self)
         s_survey_t survey = s_survey (tree);
         json_decref (tree);
         bool late = progress_now () >= until;
-        if (!survey.upgrading || (survey.level < 2 && *survey.behind))
+        if (!survey.upgrading)
             return cluster_carry_out (self, words, 2);
         if (*survey.behind || (*survey.silent && late))
             return s_refuse (self, &survey);

@@ -114,12 +114,10 @@ s_reload_config (const tool_t *self, const char *name, member_link_t link, json_
     json_auto_t *tree = status == ZGRID_OK && entry.has_value ? tree_to_json (entry.value) : NULL;
     const char *error = tree ? json_string_value (json_object_get (tree, "error"))
                              : zgrid_client_error (link.client);
-    bool old = status == ZGRID_MALFORMED, good = old || (tree && (!error || !*error));
+    bool good = tree && (!error || !*error);
     if (!tree || cluster_number (tree, "keys"))
         *keys = true;
-    if (old)
-        tool_complain (self, "%s runs an older release; restart it to apply a changed configuration", name);
-    else if (!good)
+    if (!good)
         tool_complain (self, "%s keeps its current settings: %s", name, error);
     else
         json_object_set (changes, name, json_object_get (tree, "settings"));

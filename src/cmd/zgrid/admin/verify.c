@@ -5,7 +5,6 @@
 #include <string.h>
 #include <time.h>
 
-#include "protocol/feature.h"
 #include "cmd/zgrid/queries/cluster.h"
 #include "cmd/zgrid/command_line/commands.h"
 #include "cmd/zgrid/terminal/progress.h"
@@ -53,15 +52,10 @@ s_open (s_run_t *self, tool_t *tool)
     if (!tree)
         return code;
     uint32_t count = (uint32_t) cluster_number (tree, "partitions");
-    json_int_t level = cluster_number (tree, "level");
     self->copies = (uint32_t) cluster_number (tree, "copies_now");
     int64_t number = 0;
     if (strcmp (cluster_text (tree, "state"), "LEFT") == 0)
         return tool_report (tool, ZGRID_UNAVAILABLE, "this node has left the cluster; ask a current member");
-    if (level < FEATURE_VERIFY)
-        return tool_report (tool, ZGRID_BADOP,
-                            "comparing replicas requires format level 5; upgrade all members and run "
-                            "`zgrid upgrade finish`");
     if (tool->operand_count && !tool_integer (tool->operands[0], 0, (int64_t) count - 1, &number))
         return tool_complain (tool, "invalid partition number: %s; this cluster has partitions 0 to %u",
                               tool->operands[0], count - 1);

@@ -17,7 +17,7 @@ typedef struct {
     uint64_t max;
     const char *expected; // Describes a valid number
     const char *about, *default_text;
-    const char *alias;         // An earlier name that scripts still use
+    const char *alias;         // Another name for the option, or NULL
     const char *excludes;      // An option that cannot be combined with this one
     const char *overridden_by; // A flag with which this option has no effect
     const char *given;         // Set by the parser to the value, or to "" for a flag

@@ -14,7 +14,7 @@ static struct {
     uint64_t count;
 } s_options;
 
-//  Reads a reply to JOBS up to its dead letters. Returns false if it has none, because the server is too old.
+//  Reads a reply to JOBS up to its dead letters. Returns false if it is invalid.
 static bool
 s_find_letters (mp_reader_t *reader, uint64_t *total_p, uint32_t *count_p)
 {
@@ -70,8 +70,7 @@ dead_letters_print (const tool_t *self, uint64_t limit)
         uint64_t total = 0;
         uint32_t count;
         if (!s_find_letters (&reader, &total, &count))
-            return tool_report (self, ZGRID_BADOP,
-                                "listing dead letters needs release 0.5; upgrade the servers");
+            return tool_fail (self, ZGRID_WRONGTYPE, "the reply has no list of dead letters");
         if (count == 0)
             break;
         end = total < end ? total : end;
@@ -81,7 +80,7 @@ dead_letters_print (const tool_t *self, uint64_t limit)
     return code;
 }
 
-//  It sends one request even without dead letters, so that a missing permission or an old server is reported.
+//  It sends one request even without dead letters, so that a missing permission is reported.
 static int
 s_requeue (const tool_t *self, zgrid_bytes_t key, uint64_t wanted, uint64_t *moved_p)
 {

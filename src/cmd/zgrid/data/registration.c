@@ -6,7 +6,7 @@
 #include "host/threads.h"
 
 #define S_RETRY_MS 1000
-#define S_POLL_MS 20 // While a lookup or a removal is under way
+#define S_POLL_MS 20 // While a removal is under way
 
 //  Deleting a version that no entry has shows whether the key exists, and needs the same permission as KEEP.
 static zgrid_options_t
@@ -23,7 +23,7 @@ s_set_error (registration_t *self, int status, const char *why)
 {
     self->error = status == ZGRID_NOTFOUND || status == ZGRID_MISMATCH ? ZGRID_OK : status;
     self->is_rejected = status == ZGRID_DENIED || status == ZGRID_MALFORMED || status == ZGRID_TOOBIG
-                        || status == ZGRID_NOT_IN_AP_MODE || status == ZGRID_BADOP;
+                        || status == ZGRID_NOT_IN_AP_MODE;
     snprintf (self->why, sizeof self->why, "%s", why ? why : zgrid_status_text (status));
 }
 
@@ -79,7 +79,6 @@ static void
 s_begin_attempt (registration_t *self)
 {
     uint64_t now = clocks_ms (CLOCK_MONOTONIC);
-    zgrid_options_t options = s_impossible_condition ();
     bool displaces = s_may_displace (self);
     if (!displaces && now < self->retry_at) {
         self->wait_ms = (int) (self->retry_at - now);
@@ -87,26 +86,7 @@ s_begin_attempt (registration_t *self)
     }
     self->retry_at = now + S_RETRY_MS;
     self->state = REGISTRATION_DOWN;
-    if (displaces || !self->has_old_servers)
-        s_store (self, !displaces);
-    else
-        self->lookup = zgrid_client_del_future (self->tool->client, self->tool->map, self->key, &options);
-}
-
-static void
-s_check_lookup (registration_t *self)
-{
-    (void) zgrid_client_process (self->tool->client);
-    self->wait_ms = S_POLL_MS;
-    if (!zgrid_future_done (self->lookup))
-        return;
-    const zgrid_entry_t *reply = zgrid_future_entry (self->lookup);
-    s_set_error (self, reply->status, reply->error);
-    if (reply->status == ZGRID_NOTFOUND)
-        s_store (self, false);
-    else if (reply->status == ZGRID_MISMATCH)
-        self->state = REGISTRATION_TAKEN;
-    zgrid_future_destroy (&self->lookup);
+    s_store (self, !displaces);
 }
 
 static void
@@ -116,10 +96,8 @@ s_check_presence (registration_t *self)
     int status = zgrid_presence_wait (self->presence, 0);
     self->error = zgrid_presence_error (self->presence, self->why, sizeof self->why);
     self->is_rejected = self->error && status != ZGRID_OK && status != ZGRID_TIMEOUT;
-    if (self->is_conditional && (self->error == ZGRID_EXISTS || self->error == ZGRID_BADOP)) {
-        self->has_old_servers = self->error == ZGRID_BADOP;
-        self->state = self->has_old_servers ? REGISTRATION_DOWN : REGISTRATION_TAKEN;
-        self->retry_at = self->has_old_servers ? 0 : self->retry_at;
+    if (self->is_conditional && self->error == ZGRID_EXISTS) {
+        self->state = REGISTRATION_TAKEN;
         self->wait_ms = 0;
         s_set_error (self, ZGRID_OK, NULL);
         zgrid_presence_destroy (&self->presence); // It has stored nothing, so this does not wait
@@ -143,7 +121,6 @@ s_remove (void *arg)
 static void
 s_begin_removal (registration_t *self)
 {
-    zgrid_future_destroy (&self->lookup);
     s_set_error (self, ZGRID_OK, NULL);
     self->state = REGISTRATION_OFF;
     self->retry_at = 0;
@@ -167,10 +144,8 @@ registration_update (registration_t *self)
             return;
         self->state = REGISTRATION_OFF;
     }
-    if (self->is_wanted && !self->presence && !self->lookup)
+    if (self->is_wanted && !self->presence)
         s_begin_attempt (self);
-    if (self->is_wanted && self->lookup)
-        s_check_lookup (self);
     if (self->presence)
         s_check_presence (self);
     if (!self->is_wanted && self->state != REGISTRATION_LOST)
@@ -182,7 +157,6 @@ registration_close (registration_t *self)
 {
     if (self->state == REGISTRATION_REMOVING)
         pthread_join (self->remover, NULL);
-    zgrid_future_destroy (&self->lookup);
     zgrid_presence_destroy (&self->presence);
-    (void) zgrid_client_set_timeout (self->tool->client, 1); // An unanswered lookup must not delay the exit
+    (void) zgrid_client_set_timeout (self->tool->client, 1); // An unreachable server must not delay the exit
 }

@@ -35,8 +35,6 @@ typedef struct {
 
     zgrid_presence_t *presence;
     bool is_conditional;    // The presence takes only a free key
-    bool has_old_servers;   // They cannot do that, so a lookup comes first
-    zgrid_future_t *lookup;
     uint64_t retry_at;
     pthread_t remover; // Runs in the state REGISTRATION_REMOVING
 } registration_t;

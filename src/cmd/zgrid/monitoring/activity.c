@@ -82,9 +82,7 @@ activity_print_slow (FILE *out, json_t *rows)
                         cluster_text (row, "address"), cluster_text (row, "user"), cluster_text (row, "name"),
                         cluster_text (row, "map"));
         const char *status = cluster_text (row, "status"), *command = cluster_text (row, "command");
-        if (strcmp (command, "-") == 0) // Members of release 0.3 report only the operation and the key
-            text_table_add (&table, "%s %s\n", cluster_text (row, "op"), cluster_text (row, "key"));
-        else if (strcmp (status, "OK") != 0 && strcmp (status, "NOTFOUND") != 0)
+        if (strcmp (status, "OK") != 0 && strcmp (status, "NOTFOUND") != 0)
             text_table_add (&table, "%s  -> %s\n", command, status);
         else
             text_table_add (&table, "%s\n", command);

@@ -6,7 +6,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "cluster/view/sizes.h"
 #include "monitoring/statistics/warnings.h"
 #include "cmd/zgrid/queries/cluster.h"
 #include "cmd/zgrid/command_line/commands.h"
@@ -36,19 +35,6 @@ s_find (json_t *findings, const char *format, ...)
     json_array_append_new (findings, string ? string : json_string ("(not text)"));
 }
 
-static void
-s_find_members (json_t *findings, json_t *tree)
-{
-    JSON_EACH (member, json_object_get (tree, "members")) {
-        const char *name = cluster_text (member, "name"), *status = cluster_text (member, "status");
-        if (strcmp (status, "SUSPECT") == 0)
-            s_find (findings, "%smember %s is unreachable", cluster_flag (member, "voter") ? "voting " : "",
-                    name);
-        else if (strcmp (status, "LEAVING") == 0)
-            s_find (findings, "member %s is leaving", name);
-    }
-}
-
 static bool
 s_is_suspect (json_t *tree, const char *name)
 {
@@ -65,12 +51,10 @@ s_find_unreached (json_t *findings, json_t *tree)
 {
     JSON_EACH (name, json_object_get (tree, "unreached")) {
         if (json_is_string (name) && !s_is_suspect (tree, json_string_value (name)))
-            s_find (
-                findings,
-                "this member cannot forward requests to member %s; open the ports of its storage actors "
-                "(storage.endpoint, node.forward_peer); on release 0.1, node.client must be on the host of "
-                "node.peer",
-                json_string_value (name));
+            s_find (findings,
+                    "this member cannot forward requests to member %s; open the ports of its storage actors "
+                    "(storage.endpoint, node.forward_peer)",
+                    json_string_value (name));
     }
 }
 
@@ -85,46 +69,18 @@ s_server_findings (json_t *tree, const char *level)
     return said;
 }
 
-//  All findings as sentences. For a server of 0.1 the tool finds them itself. NULL without memory.
+//  Returns the problems as sentences, or NULL if out of memory.
 static json_t *
 s_findings (json_t *tree)
 {
-    if (json_is_array (json_object_get (tree, "findings"))) {
-        json_t *said = s_server_findings (tree, "fault");
-        s_find_unreached (said, tree);
-        return said;
-    }
-    json_t *findings = json_array (), *health = cluster_health (tree);
-    if (!findings)
-        return NULL;
-    if (!json_is_object (health))
+    json_t *findings = s_server_findings (tree, "fault");
+    if (!json_is_array (json_object_get (tree, "findings")))
         s_find (findings, "the reply contains no health information");
-    if (!json_is_string (json_object_get (tree, "coordinator")))
-        s_find (findings, "no quorum: service and recovery stop until a majority of the voters is reachable");
-    s_find_members (findings, tree);
     s_find_unreached (findings, tree);
-    json_int_t lost = cluster_number (health, "lost"), count = cluster_number (health, "under_replicated");
-    if (lost)
-        s_find (findings, "%lld partitions have no reachable replica", (long long) lost);
-    if (count)
-        s_find (findings, "%lld partitions have fewer than %lld replicas", (long long) count,
-                (long long) cluster_number (tree, "copies_now"));
-    count = cluster_number (health, "moving");
-    if (count)
-        s_find (findings, "%lld partitions are being copied or moved", (long long) count);
-    if (cluster_number (tree, "copies_now") < cluster_number (tree, "copies"))
-        s_find (findings, "%lld replicas are configured, but there are only enough members for %lld",
-                (long long) cluster_number (tree, "copies"), (long long) cluster_number (tree, "copies_now"));
-    if (cluster_flag (health, "swapping"))
-        s_find (findings, "voters are being changed");
-    if (!cluster_flag (tree, "ready"))
-        s_find (findings,
-                "the member that answered is not serving requests and may be the one that is cut off; "
-                "ask another member");
     return findings;
 }
 
-//  Returns false if the member does not answer. An older release answers, but has no such table.
+//  Returns false if the member does not answer.
 static bool
 s_fetch_table (const tool_t *self, const char *member, stats_table_t *table)
 {
@@ -137,7 +93,7 @@ s_fetch_table (const tool_t *self, const char *member, stats_table_t *table)
     int status = zgrid_client_call (self->client, "STATS", "default", NULL, &value, &options, &reply);
     if (status == ZGRID_OK && reply.has_value)
         (void) stats_table_merge (table, bytes_of (reply.value.data, reply.value.size));
-    return status == ZGRID_OK || status == ZGRID_MALFORMED;
+    return status == ZGRID_OK;
 }
 
 static void
@@ -329,8 +285,6 @@ s_find_capacity (json_t *reasons, json_t *tree, bool required)
             || (required && strcmp (name, "capacity unknown") == 0))
             s_find (reasons, "%s", cluster_text (finding, "text"));
     }
-    if (required && json_object_get (tree, "members") && cluster_number (tree, "level") < SIZES_LEVEL)
-        s_find (reasons, "checking the capacity needs format level 4; see `zgrid upgrade`");
 }
 
 static int
@@ -350,8 +304,7 @@ COMMAND (safe, HELP_STATE + 9, 0, 0, "[--orderly] [--capacity]",
     json_auto_t *tree = cluster_read_findings (tool, &code);
     if (!tree)
         return code;
-    //  Releases up to 0.2 have no "safe_orderly": their "safe" has that meaning
-    bool yes = cluster_flag (tree, "safe") || (s_options.orderly && cluster_flag (tree, "safe_orderly"));
+    bool yes = cluster_flag (tree, s_options.orderly ? "safe_orderly" : "safe");
     json_t *reasons = yes ? json_array () : s_unsafe_findings (tree, s_options.orderly);
     s_find_capacity (reasons, tree, s_options.capacity);
     if (!reasons)

@@ -234,10 +234,6 @@ COMMAND (
     int status = zgrid_client_call (tool->client, "REVOKE", tool->map, &key, NULL, NULL, &entry);
     if (status == ZGRID_NOSUCHLOCK)
         return tool_report (tool, status, "nobody holds this lock; check its key and map with zgrid locks");
-    if (status == ZGRID_BADOP)
-        return tool_report (
-            tool, status,
-            "revoking a lock needs release 0.7; upgrade all members, and run zgrid upgrade finish");
     json_auto_t *holder = status == ZGRID_OK && entry.has_value ? tree_to_json (entry.value) : NULL;
     if (!holder) // The reply to a retry can lack its value
         return tool_finish (tool, status);

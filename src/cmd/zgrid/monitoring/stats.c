@@ -186,10 +186,6 @@ s_merge_member (tool_t *tool, s_table_t *table, member_link_t link, const char *
 {
     int status;
     stats_table_t *merged = all_stats_table (link, table->which, &status);
-    if (!merged && status == ZGRID_MALFORMED)
-        return tool_complain (tool, "%s%s does not have the table %s; upgrade it",
-                              name ? "member " : "the server", name ? name : "",
-                              stats_table_info (table->which).word);
     if (!merged)
         return tool_fail (tool, status, zgrid_client_error (link.client));
     if (name)

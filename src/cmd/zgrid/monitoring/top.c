@@ -33,7 +33,7 @@ typedef struct {
     double at; // Seconds; 0: no answer
     stats_t stats;
     stats_table_t *operations;
-    stats_table_t *commands; // NULL: the member's release does not have them
+    stats_table_t *commands;
     uint64_t cpu_ms, rss_bytes;
 } s_moment_t;
 
@@ -45,10 +45,9 @@ s_clear (s_moment_t *self)
     *self = (s_moment_t) { 0 };
 }
 
-//  False: no answer. A member that lacks the table `commands` is not asked for it again, because it would
-//  count each such request as malformed.
+//  Returns false if the member does not answer.
 static bool
-s_request (member_link_t link, const s_moment_t *before, s_moment_t *moment)
+s_request (member_link_t link, s_moment_t *moment)
 {
     zgrid_entry_t entry;
     int status;
@@ -58,8 +57,7 @@ s_request (member_link_t link, const s_moment_t *before, s_moment_t *moment)
         || !stats_decode ((bytes_t) { entry.value.data, entry.value.size }, &moment->stats))
         return false;
     moment->at = progress_now ();
-    if (before->commands || before->at <= 0)
-        moment->commands = all_stats_table (link, TABLE_commands, &status);
+    moment->commands = all_stats_table (link, TABLE_commands, &status);
     json_auto_t *process = all_stats_request (link, "process", &entry) == ZGRID_OK
                                ? tree_to_json (entry.value)
                                : NULL;
@@ -350,7 +348,7 @@ s_round (all_stats_t *all_stats, s_moment_t *before, screen_t *screen, bool show
     int code = has_memory ? EXIT_DONE : tool_fail (all_stats->tool, ZGRID_NOMEM, NULL);
     for (size_t at = 0; has_memory && at < all_stats_count (all_stats); at++) {
         s_moment_t now = { 0 };
-        bool answered = s_request (all_stats_link (all_stats, at), &before[at], &now);
+        bool answered = s_request (all_stats_link (all_stats, at), &now);
         if (answered && before[at].at > 0) {
             nodes[picture.count++] = s_node (all_stats_name (all_stats, at), &before[at], &now);
             s_add_rates (picture.rates, before[at].operations, now.operations, now.at - before[at].at);

@@ -25,7 +25,7 @@ s_request (zgrid_client_t *client, const char *map, const char *part, int *statu
     return NULL;
 }
 
-//  True if the reply has the fields that every release sends once it knows its cluster.
+//  True if the reply has the fields that a member sends once it knows its cluster.
 static bool
 s_describes_cluster (json_t *tree, const char *part)
 {

@@ -24,7 +24,7 @@ json_t *
     cluster_fetch (zgrid_client_t *client, const char *map, const char *part, int *status);
 
 //  Like cluster_read and cluster_fetch, but a node that has left the cluster passes the request on to a
-//  member. Its own reply is out of date and has format level 1, so it also lacks some settings of maps.
+//  member. Its own reply is out of date.
 json_t *
     cluster_read_current (tool_t *self, int *code);
 json_t *
@@ -84,7 +84,7 @@ const char *
 const char *
 cluster_text_at (json_t *array, size_t index);
 
-//  The release of a member: "unknown" for 0.1, which does not report it.
+//  Returns the release of a member, or "unknown" if it has not reported one yet.
 const char *
     upgrade_release (json_t *member);
 

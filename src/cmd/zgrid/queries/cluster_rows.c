@@ -48,8 +48,6 @@ s_read_member (cluster_rows_t *self, const tool_t *tool, stats_table_id_t which,
     do {
         zgrid_entry_t entry;
         int status = member_link_query (link, "STATS", word, cursor.size ? &cursor : NULL, &entry);
-        if (status == ZGRID_MALFORMED)
-            return tool_complain (tool, "member %s does not have the table %s; upgrade it", name, word);
         if (status != ZGRID_OK)
             return tool_fail (tool, status, zgrid_client_error (link.client));
         page = s_add_page (self, which, entry.value);

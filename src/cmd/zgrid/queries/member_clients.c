@@ -44,7 +44,6 @@ s_connect (const member_clients_t *self, member_clients_ship_t *ship, const char
     return ship->link.client != NULL;
 }
 
-//  This fails if the connected member runs a release before 0.5.
 static bool
 s_relay (const member_clients_t *self, member_clients_ship_t *ship)
 {

@@ -85,7 +85,7 @@ s_print_state (const tool_t *self, s_seen_t *seen, const zgrid_entry_t *entry, b
 }
 
 //  ------------------------------------------------------------------------------------------------
-//  AP maps and old servers have no watches. A key is then polled through the near cache, and a map is
+//  AP maps have no watches. A key is then polled through the near cache, and a map is
 //  followed through its published events.
 
 static bool
@@ -379,7 +379,7 @@ s_watch (s_watcher_t *self)
     if (tool_exit_code (status) == EXIT_UNREACHABLE)
         return tool_fail_client (tool, status);
     status = zgrid_watch_new (&self->watch, tool->client, tool->map, &self->options);
-    if (self->plain && (status == ZGRID_BADOP || status == ZGRID_NOT_IN_AP_MODE))
+    if (self->plain && status == ZGRID_NOT_IN_AP_MODE)
         return s_fall_back (tool);
     if (status != ZGRID_OK)
         return s_fail (tool, status);
