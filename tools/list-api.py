@@ -1,6 +1,6 @@
 #!/usr/bin/python3 -B
 """list-api.py SOURCE: prints the public C types, and the public API of the Python, Node.js, Java and Go clients, for
-check-promises.sh. It reads the sources, so it needs no compiler for those languages.
+check-interface.sh. It reads the sources, so it needs no compiler for those languages.
 
 Each line states one fact. A compatible addition, such as a method, an optional parameter or a field at the end of a
 struct, only adds lines. A removal or an incompatible change makes a line disappear.
@@ -157,7 +157,7 @@ def java_members(scope: str, code: str, in_interface: bool) -> Lines:
         if not (re.match("public |protected ", head) or in_interface and not head.startswith("private ")):
             continue
         yield "JAVA %s: %s" % (scope, head)
-        #  A class keeps its promise if a new superclass is inserted below the old one
+        #  A class stays compatible if a new superclass is inserted below the old one
         start, _, parent = head.rpartition(" extends ")
         if start and (above := re.search(r"\bclass %s extends (\w+)" % re.escape(parent), code)):
             yield "JAVA %s: %s extends %s" % (scope, start, above[1])
