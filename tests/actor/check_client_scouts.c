@@ -194,19 +194,21 @@ TEST (only_a_cluster_before_the_previous_level_is_too_old)
     }
 }
 
-TEST (a_lazy_client_sends_no_request_until_the_cluster_is_upgraded)
+TEST (a_lazy_client_holds_its_writes_until_the_cluster_is_upgraded)
 {
     ck_assert_int_eq (s_connect_at_level (VIEW_LEVEL_OLDEST - 1, true), ZGRID_OK);
     uint64_t records = one_count (FAKE_RECORDS);
-    for (int attempt = 0; attempt < 2; attempt++) {
-        ck_assert_int_eq (one_incr ("n"), ZGRID_CLUSTER_MISMATCH);
-        ck_assert_ptr_nonnull (strstr (zgrid_client_error (one_client), "is too old"));
-    }
+    zgrid_options_t options = ZGRID_OPTIONS_INIT;
+    options.timeout_ms = 300;
+    int64_t value;
+    do
+        ck_assert_int_eq (zgrid_client_incr (one_client, "map", zgrid_str ("n"), 1, &options, &value),
+                          ZGRID_TIMEOUT);
+    while (!strstr (zgrid_client_error (one_client), "is too old"));
     ck_assert_uint_eq (one_count (FAKE_RECORDS), records);
 
     one_set (FAKE_LEVEL, VIEW_LEVEL_OLDEST);
-    while (one_incr ("n") == ZGRID_CLUSTER_MISMATCH)
-        ;
+    ck_assert_int_eq (one_incr ("n"), ZGRID_OK);
     ck_assert_int_eq (one_value ("n"), 1);
 }
 

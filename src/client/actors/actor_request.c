@@ -14,8 +14,7 @@
     (OPT_nx | OPT_xx | OPT_TTLS | OPT_keepttl | OPT_ifversion | OPT_ifeq | OPT_get | OPT_gt | OPT_lt         \
      | OPT_initial | OPT_deadline | OPT_read | OPT_wait | OPT_fence | OPT_offset | OPT_into | OPT_watch      \
      | OPT_newttl | OPT_release | OPT_queue | OPT_withttl | OPT_count | OPT_match | OPT_regex | OPT_type     \
-     | OPT_withvalues | OPT_partition | OPT_locks | OPT_far | OPT_delay | OPT_attempts | OPT_unseen          \
-     | OPT_load)
+     | OPT_withvalues | OPT_partition | OPT_locks | OPT_delay | OPT_attempts | OPT_unseen | OPT_load)
 
 #define S_BAD_STEP                                                                                           \
     "each step must be IF map key version, PUT map key value [TTL option], DEL map key, "                    \

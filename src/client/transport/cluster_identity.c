@@ -82,8 +82,8 @@ cluster_identity_explain (const cluster_id_t *self, const cluster_id_t *other, c
 {
     if (other->level < VIEW_LEVEL_OLDEST)
         snprintf (text, CLUSTER_MISMATCH_SIZE,
-                  "the cluster at %.100s is too old: this client needs format level %d or later; upgrade the "
-                  "cluster, or use the client or zgrid tool of the cluster's own release",
+                  "the cluster at %.100s is too old; upgrade it to format level %d, or use the client or "
+                  "zgrid tool of its own release",
                   endpoint, VIEW_LEVEL_OLDEST);
     else
         snprintf (text, CLUSTER_MISMATCH_SIZE,

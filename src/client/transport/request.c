@@ -296,7 +296,10 @@ bytes_t
 reply_cause (const zgrid_client_t *client, const client_request_t *item, int status)
 {
     bool said = item->refused && item->refused == client->cause_status && status != ZGRID_MAYBE;
-    if (said)
+    //  A lazy client holds its writes back until it has accepted a cluster, so nothing has refused them.
+    bool was_rejected = client->awaits_hello && client->cause_status == ZGRID_CLUSTER_MISMATCH
+                        && connection_rejected (client->connections[0]);
+    if (said || was_rejected)
         return bytes_str (client->cause);
     //  The keys of a server may change while a handle lives
     return bytes_str (item->connection ? connection_denial (item->connection) : client_first_denial (client));
