@@ -10,7 +10,7 @@ TIMED_UNITS = $(THREADED_UNITS) tests/unit/host/check_guests tests/unit/host/che
 
 #  The step `long` has the full forms of tests, and tests of the packaging and of other tests.
 GROUP_LONG = \
-    $(filter %_all.py,$(TESTS)) \
+    $(filter-out $(GROUP_UPGRADES),$(filter %_all.py,$(TESTS))) \
     tests/interop/check_conformance_fails.sh \
     tests/release/check_systemd.py \
     tests/system/check_signal_matrix.py \
@@ -73,18 +73,8 @@ GROUP_VARIANTS = \
     tests/system/check_watch_cost.py \
     tests/system/check_zeromq.py
 
-#  The step `upgrades` has these, and repeats the client tests that use every release that has been built.
-UPGRADE_TESTS = \
-    tests/release/check_full_upgrade.py \
-    tests/release/check_keep_command_0_6.py \
-    tests/release/check_new_options.py \
-    tests/release/check_release.py \
-    tests/release/check_release_0_2.py \
-    tests/release/check_release_0_3.py \
-    tests/release/check_release_0_4.py \
-    tests/release/check_release_0_5.py
-CLIENT_RELEASE_TESTS = $(patsubst %,tests/system/check_client_%.py,close go java python)
-GROUP_UPGRADES = $(UPGRADE_TESTS) $(CLIENT_RELEASE_TESTS)
+#  The step `upgrades` has the upgrades from the previous release that the default run leaves out.
+GROUP_UPGRADES = tests/release/check_upgrade_all.py
 
 #  The step `applications` has the Redis applications, and the tests that need tooz or Salt.
 APPLICATION_TESTS += $(INTEGRATION_TESTS)
@@ -101,7 +91,7 @@ GROUP_STRICT_ALL = $(GROUP_STRICT) \
 #  The default run has each of the other tests in one build: single-threaded unit tests under ASan and UBSan,
 #  and the rest in the plain build. The next two lists are the exceptions.
 
-DEFAULT_TESTS = $(filter-out $(GROUP_LONG) $(GROUP_VARIANTS) $(UPGRADE_TESTS) $(GROUP_MUTANTS) $(APPLICATION_TESTS),$(TESTS))
+DEFAULT_TESTS = $(filter-out $(GROUP_LONG) $(GROUP_VARIANTS) $(GROUP_UPGRADES) $(GROUP_MUTANTS) $(APPLICATION_TESTS),$(TESTS))
 
 #  These take too long under a sanitizer. A unit test matches in any directory.
 SLOW_WHEN_SANITIZED = \
@@ -161,8 +151,7 @@ DEFAULT_PLAIN = $(filter-out $(DEFAULT_ASAN),$(DEFAULT_TESTS))
 #  These run first, so that the most common failures show early.
 GROUP_SOURCE = $(filter-out tools/check-tidy.sh,$(CHECKS)) tests/system/check_client_sources.sh
 GROUP_BATCH = tools/check-tidy.sh $(filter $(BATCH_TESTS),$(DEFAULT_PLAIN))
-GROUP_SYSTEM = $(filter-out $(GROUP_SOURCE) $(GROUP_STRICT) $(CLIENT_RELEASE_TESTS), \
-    $(filter $(SERVER_TESTS),$(DEFAULT_PLAIN)))
+GROUP_SYSTEM = $(filter-out $(GROUP_SOURCE) $(GROUP_STRICT),$(filter $(SERVER_TESTS),$(DEFAULT_PLAIN)))
 #  The rest also depends on timing, but needs more to be built first.
 GROUP_TIMED = $(filter-out $(GROUP_SOURCE) $(GROUP_BATCH) $(GROUP_SYSTEM) $(GROUP_STRICT),$(DEFAULT_PLAIN))
 
@@ -180,7 +169,7 @@ GROUP_ASAN_REST = $(filter-out $(DEFAULT_ASAN) $(GROUP_MUTANTS),$(sort $(QUICK_T
 GROUP_ASAN_SYSTEM = $(filter-out $(DEFAULT_ASAN) $(GROUP_SOURCE) $(GROUP_LONG) $(APPLICATION_TESTS),$(SERVER_TESTS))
 GROUP_ASAN_LONG = $(GROUP_LONG) $(APPLICATION_TESTS)
 #  The step `pure-actors` repeats the default run's Python system tests, whose fixture can switch the design.
-GROUP_PURE_ACTORS = $(filter-out $(CLIENT_RELEASE_TESTS),$(filter tests/system/%.py tests/redis/%.py,$(DEFAULT_TESTS)))
+GROUP_PURE_ACTORS = $(filter tests/system/%.py tests/redis/%.py,$(DEFAULT_TESTS))
 GROUP_OPTIMIZED = $(sort $(SMOKE_TESTS) $(THREADED_TESTS) $(GROUP_SYSTEM) $(GROUP_STRICT))
 GROUP_MINIMAL = $(SMOKE_TESTS) tests/system/check_zgridd.sh tests/system/check_cluster_start.py
 #  check_resident would measure the emulator's memory along with its own.

@@ -1,17 +1,12 @@
 #!/bin/sh
-#  build.sh VERSION DIRECTORY: builds an earlier release from the repository's history, unless that is already
-#  done. DIRECTORY gets its sources, zgridd, zgrid and zgrid-bench, and DIRECTORY/.libs its library. Exits
-#  with 77 if the history is not available.
+#  build.sh VERSION DIRECTORY: builds the previous release from the repository's history, unless that is
+#  already done. DIRECTORY gets its sources, zgridd, zgrid and zgrid-bench, and DIRECTORY/.libs its library.
+#  Exits with 77 if the history is not available.
 #  SPDX-License-Identifier: MPL-2.0
 case $1 in
-0.1) commit=2dc3c3529cbeabeb64e1381e8bd7ca5e77cddc00 ;;
-0.2) commit=8a00f6fae6910acbb80f878312d40ff78605d18f ;;
-0.3) commit=b31bbf1081c709c08aa4aab60284cbf87a0dadc1 ;;
-0.4) commit=9eecfce3a256ca2be54584b49a858c27504c67e6 ;;
-0.5) commit=5ba7c503d50488f953d105de6ef712f618b61b70 ;;
-0.6) commit=23294af3b89fed2a36516412ec2638ddee3aea72 ;;
+0.7) commit=348a08f48a2eb74616608d16a135bfa9ae5e28af ;;
 *)
-    echo "unknown release '$1': expected 0.1, 0.2, 0.3, 0.4, 0.5 or 0.6"
+    echo "unknown release '$1': expected 0.7"
     exit 2
     ;;
 esac

@@ -1,6 +1,7 @@
 #!/usr/bin/python3 -B
 """check_systemd: the units under a running systemd: a new installation with a data disk, journal priorities, which failures
-cause a restart, the nightly backup, and upgrades from release 0.4, whose unit had DynamicUser=yes.
+cause a restart, the nightly backup, the upgrade from the previous release, and data that a unit with DynamicUser=yes left
+in /var/lib/private.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -11,13 +12,22 @@ import shutil
 import subprocess
 import time
 
-from releases import build
+from releases import build_previous
 from booted import booted, require_systemd
 from cluster import BUILD, SOURCE, check, main, say, wait
 
 PERSISTENT = "storage\n    path = /var/lib/zgrid\n"
 MOUNT_DISK = "mkdir -p {0} && mount -t tmpfs -o mode=700 disk {0}"
 RESTART_SECONDS = 2
+#  With such a unit, /var/lib/zgrid is a link to /var/lib/private/zgrid. Release 0.4 and earlier ones stored their data there.
+DYNAMIC_USER_UNIT = """[Service]
+Type=notify
+ExecStart=/opt/bin/zgridd -c /etc/zgrid/zgrid.conf
+User=zgrid
+DynamicUser=yes
+LogsDirectory=zgrid
+StateDirectory=zgrid
+"""
 
 
 def install(system, source, built):
@@ -97,13 +107,20 @@ def check_purge(system):
     check(system.run("sh /opt/bin/zgridd.postrm purge && ls -A /var/lib/zgrid") == "", "a purge leaves data on the disk")
 
 
-def check_upgrade(old, before):
-    """`before` is the script that has prepared the machine for release 0.4."""
+def install_previous(system, unit):
+    install(system, OLD, OLD)
+    if unit:
+        system.write("etc/systemd/system/zgridd.service", unit)
+        system.run("systemctl daemon-reload")
+
+
+def check_upgrade(before, unit):
+    """`before` is a script that prepares the machine. `unit` replaces the previous release's own unit, unless it is None."""
     with booted() as system:
         system.run(before)
-        install(system, old, old)
+        install_previous(system, unit)
         configure(system, PERSISTENT + "log\n    file = /var/log/zgrid/zgrid.log\n")
-        system.run("systemctl start zgridd && zgrid put a 1 && test -L /var/lib/zgrid")
+        system.run("systemctl start zgridd && zgrid put a 1" + (" && test -L /var/lib/zgrid" if unit else ""))
         install(system, SOURCE, BUILD)
         system.run("systemctl restart zgridd")
         check(system.attempt("zgrid get a") == (0, "1"), "the upgrade has lost the data")
@@ -112,8 +129,8 @@ def check_upgrade(old, before):
         system.run("zgrid put b 2 && systemctl stop zgridd && { ! mountpoint -q /var/lib/zgrid || umount /var/lib/zgrid; }")
         check(system.run("systemctl start zgridd && zgrid get a && zgrid get b") == "1\n2", "the next start has lost data")
         system.run("systemctl stop zgridd; ! mountpoint -q /var/lib/zgrid || { umount /var/lib/zgrid; rmdir /var/lib/zgrid; }")
-        install(system, old, old)
-        check(system.run("systemctl start zgridd && zgrid get b") == "2", "the return to 0.4 has lost data")
+        install_previous(system, unit)
+        check(system.run("systemctl start zgridd && zgrid get b") == "2", "the downgrade has lost data")
 
 
 def scenario():
@@ -122,14 +139,16 @@ def scenario():
         for step in check_data_disk, check_priorities, check_invalid_configurations, check_late_network, check_purge:
             step(system)
             say(step.__name__)
+    check_upgrade("true", None)
+    say("upgraded")
     for name, before in (("a dynamic user", "true"),
                          ("the package's user", "systemd-sysusers --inline 'u zgrid -'"),
                          ("a disk at the private directory", MOUNT_DISK.format("/var/lib/private/zgrid")),
                          ("a disk at its parent", MOUNT_DISK.format("/var/lib/private"))):
-        check_upgrade(OLD, before)
+        check_upgrade(before, DYNAMIC_USER_UNIT)
         say("upgraded with " + name)
 
 
 require_systemd()
-OLD = build("0.4")
+OLD = build_previous()
 main("the systemd units", scenario)

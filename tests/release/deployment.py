@@ -1,38 +1,29 @@
-"""deployment: a cluster with persistence and authentication whose members switch between releases, the data that it
-must keep, and clients that work while it is upgraded.
+"""deployment: a cluster with persistence and authentication whose members switch between releases, and the data that
+it must keep.
 
 SPDX-License-Identifier: MPL-2.0
 """
 import contextlib
+import functools
 import importlib
 import os
-import random
 import sys
 import tempfile
-import threading
+from collections.abc import Iterator
 
-from releases import adapt_settings, current_level, run
+from releases import Wire, current_level, file_states, format_version, run
+from samples import Source, Store
 from check_cluster_keys import context_of
-from cluster import SOURCE, Cluster, check, say, wait, zgp
+from cluster import Cluster, check, say, zgp
 from storage import STORAGE_VERSION
-
-sys.path.insert(0, os.path.join(SOURCE, "tests", "redis"))
-from wire import Closed, Error, Wire  # noqa: E402
 
 NAMES = ("n1", "n2", "n3")
 ENTRIES = 600
-ACCOUNTS = ["account:%d" % number for number in range(8)]
-
-
-def format_version(*path):
-    """The version in the header of a file in a data directory or backup."""
-    with open(os.path.join(*path), "rb") as file:
-        return int.from_bytes(file.read(12)[10:], "little")
 
 
 class Deployment(Cluster):
     """Members with authentication, each with a data directory that outlives its process. `old` is the directory of
-    the earlier release."""
+    the previous release."""
 
     def __init__(self, old, scratch, names, sets=()):
         self.old = old
@@ -44,7 +35,6 @@ class Deployment(Cluster):
         self.user, self.secret = fields["user"], fields["secret"]
         super().__init__(copies=min(2, len(names)), partitions=16, sets={"node.keys": self.keys, **dict(sets)},
                          context=context_of(self.key), profile="lan")
-        adapt_settings(self, old)
         self.size = len(names)
         self.add(*names)
 
@@ -63,9 +53,9 @@ class Deployment(Cluster):
             node, path = self.nodes[name], os.path.join(self.scratch, name)
             node.program = program
             if self.size == 1:
-                node.start("--set", "node.peer=", "--path", path)
+                node.start("--set", "node.peer=", "--data-dir", path)
             else:
-                self.start(name, "--set", "cluster.expect=%d" % self.size, "--path", path, *flags)
+                self.start(name, "--set", "cluster.expect=%d" % self.size, "--data-dir", path, *flags)
         for name in names:
             self.nodes[name].ready()
         if self.size > 1:
@@ -85,6 +75,12 @@ class Deployment(Cluster):
         wire = Wire((node.host, node.client_port), 30)
         wire.value("AUTH", self.user, self.secret)
         return wire
+
+    @contextlib.contextmanager
+    def store(self, program: str, source: Source = Source.DIRECTORY) -> Iterator[Store]:
+        """The store runs the tool in `program`."""
+        with self.peer() as peer, self.redis(self.living[0]) as wire:
+            yield Store(peer, wire, functools.partial(self.tool, program), source, is_recent=True)
 
     def old_client(self):
         """Connects over TLS with the Python client of the old release."""
@@ -107,18 +103,15 @@ class Deployment(Cluster):
 
     def check_old_release_refuses(self, name):
         """It must say why, and leave the directory as it is."""
-        def files():
-            return {one.name: (one.stat().st_size, one.stat().st_mtime_ns)
-                    for one in os.scandir(os.path.join(self.scratch, name)) if one.name != "lock"}
-        node = self.nodes[name]
+        node, path = self.nodes[name], os.path.join(self.scratch, name)
         node.kill()
-        before, node.program = files(), self.old
-        node.start("--path", os.path.join(self.scratch, name), *(("--set", "node.peer=") if self.size == 1 else ()))
+        before, node.program = file_states(path), self.old
+        node.start("--data-dir", path, *(("--set", "node.peer=") if self.size == 1 else ()))
         check(not node.ready(20, wanted=False) and node.leave() != 0, "the old release has opened a newer directory")
         with open(node.log, encoding="utf-8") as log:
             check("written by a later release (format %d" % STORAGE_VERSION in log.read(),
                   "the old release does not say why it stops")
-        check(files() == before, "the old release has changed the directory")
+        check(file_states(path) == before, "the old release has changed the directory")
 
 
 def fill(deployment):
@@ -156,70 +149,3 @@ def compare(deployment, expected, when):
         differences = ["%.80r instead of %.80r" % pair for pair in pairs if pair[0] != pair[1]]
         check(found[name] == wanted, "%s, '%s' has %d differences: %s" % (when, name, len(differences), differences[:3]))
     say("%s, the data is unchanged" % when)
-
-
-class Worker(threading.Thread):
-    """Calls `step` until it is stopped, and keeps the exception that ends it early."""
-
-    def __init__(self, deployment):
-        super().__init__(daemon=True)
-        self.deployment, self.stopped, self.failure, self.done = deployment, threading.Event(), None, 0
-        self.pause = 0.02
-
-    def run(self):
-        try:
-            while not self.stopped.wait(self.pause):
-                self.step()
-        except Exception as failure:
-            self.failure = failure
-
-    def progress(self, since=None):
-        """Waits for more successful steps, so that every mix of releases serves some."""
-        wanted = (self.done if since is None else since) + 10
-        wait("%s makes progress" % type(self).__name__, lambda: self.failure or self.done >= wanted, 60)
-        check(not self.failure, "%s: %r" % (type(self).__name__, self.failure))
-
-    def finish(self):
-        self.progress()
-        self.stop()
-
-    def stop(self):
-        self.stopped.set()
-        self.join()
-        check(not self.failure, "%s: %r" % (type(self).__name__, self.failure))
-
-
-class Counter(Worker):
-    """The Python client of the old release counts over TLS. Each increment must succeed, and count once."""
-
-    def __init__(self, deployment):
-        super().__init__(deployment)
-        self.grid = deployment.old_client()
-
-    def step(self):
-        value = self.grid.map("counters").add("steps")
-        check(value == self.done + 1, "increment %d returned %d" % (self.done + 1, value))
-        self.done += 1
-
-
-class Transfers(Worker):
-    """Redis transactions across partitions, through any member. The accounts must always add up to zero."""
-
-    def transaction(self, *commands):
-        """The replies, or None if the member is stopping or down."""
-        node = random.choice(list(self.deployment.nodes.values()))
-        with contextlib.suppress(OSError, Closed), Wire((node.host, node.client_port), 30) as wire:
-            for command in ("AUTH", self.deployment.user, self.deployment.secret), ("MULTI",), *commands:
-                if isinstance(wire.value(*command), Error):
-                    return None
-            replies = wire.value("EXEC")
-            return replies if isinstance(replies, list) and not any(isinstance(one, Error) for one in replies) else None
-        return None
-
-    def step(self):
-        source, target = random.sample(ACCOUNTS, 2)
-        amount = random.randrange(1, 1000)
-        moved = self.transaction(("DECRBY", source, amount), ("INCRBY", target, amount))
-        balances = self.transaction(*[("GET", account) for account in ACCOUNTS])
-        check(not balances or sum(int(one or 0) for one in balances) == 0, "a transaction is torn: %s" % balances)
-        self.done += bool(moved and balances)

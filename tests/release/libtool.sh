@@ -1,5 +1,5 @@
 #!/bin/sh
-#  libtool.sh ARGUMENT...: stands in for ./libtool while build.sh builds an earlier release. It compiles
+#  libtool.sh ARGUMENT...: stands in for ./libtool while build.sh builds the previous release. It compiles
 #  objects itself, because libtool takes about as long to start as an unoptimized object takes to compile.
 #  SPDX-License-Identifier: MPL-2.0
 case " $* " in

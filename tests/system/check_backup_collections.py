@@ -132,13 +132,13 @@ def restore_fixture(place):
 
 
 def restore_trimmed_sorted_set(directory):
-    """Its index has stale items, which release 0.3 would count as members."""
+    """Its index has stale items, which must not count as members."""
     with Cluster(copies=1, partitions=3) as cluster, connect(cluster.up(1)) as peer:
         ask(peer, "UPDATE", b"trimmed", "ZADD", *(str(number // 2) for number in range(60000)))
         ask(peer, "UPDATE", b"trimmed", "ZREMRANGEBYRANK", "0", "14999")
         tool(cluster, "backup", directory, "--fast")
         with open(os.path.join(directory, "manifest"), "rb") as manifest:
-            check(manifest.read(11)[10] == 4, "release 0.3 would accept the backup")
+            check(manifest.read(11)[10] == 4, "the backup does not have version 4")
         peer.ask("DESTROY", MAP)
         tool(cluster, "--map", MAP, "restore", directory)
         check([ask(peer, "QUERY", b"trimmed", *words) for words in (["ZCARD"], ["ZRANK", "5"], ["ZRANK", "15005"])]

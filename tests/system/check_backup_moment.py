@@ -139,7 +139,7 @@ def in_cluster(scratch):
             backups.append(back_up(site, writers, os.path.join(scratch, "kill"), site.nodes["n2"].kill))
             site.begin("n2").ready()
             backups.append(back_up(site, writers, os.path.join(scratch, "moves"), join_and_drain))
-            #  A drained node still serves clients, but it reports format level 1.
+            #  A drained node still serves clients, although it has left the cluster.
             wait("the drained member has left", lambda: (site.nodes["n3"].state(10) or {}).get("state") == "LEFT", 60)
             departed = types.SimpleNamespace(endpoints=site.nodes["n3"].endpoint)
             backups.append(back_up(departed, writers, os.path.join(scratch, "departed")))

@@ -1,10 +1,12 @@
 #!/usr/bin/python3 -B
-"""check_storage_formats: folders that earlier releases have written open for ever. storage-format-N.tar.gz is a folder of
-format N: with snapshots, a log of several files, and an end that no process has closed. That of format 2 is the only
-member's of a cluster, and has a map in ap mode. So is that of format 3, whose member came back after the second
-values were written, and was sent only what differed. Format 4 has the collections of sample_collections.py, and a lease
-and a list that have since expired. Format 5 has those collections and a lease too, a map that clients track, and lists in
-a map with a default TTL of 50 years: three queues, one list with that TTL, and one with an explicit TTL.
+"""check_storage_formats: data directories of storage versions 1 to 5 still open. tests/release/check_fixtures.py has more.
+
+storage-format-N.tar.gz is a directory of version N with snapshots and a log of several segments, whose server was killed.
+Version 1 is a standalone node's, and the others belong to a cluster's only member. Versions 2 and 3 have an AP map, and the
+member of version 3 received its second values by an incremental resync. Version 4 has the collections of
+sample_collections.py, and a lease and a list that have since expired. Version 5 has those collections and a lease too, a map
+that clients track, and lists in a map with a default TTL of 50 years: three queues, one list with that TTL, and one with an
+explicit TTL.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -13,7 +15,7 @@ import shutil
 
 import sample_collections
 from cluster import SOURCE, check, main, zgp
-from storage import Disk
+from storage import STORAGE_VERSION, Disk
 
 
 def begin(disk, number, *flags):
@@ -27,12 +29,16 @@ def adopt(disk, number):
     shutil.unpack_archive(os.path.join(SOURCE, "tests", "system", "storage-format-%d.tar.gz" % number), disk.disk)
     shutil.move(os.path.join(disk.disk, "storage"), disk.data)
     begin(disk, number, "--adopt")
+    with open(os.path.join(disk.data, "folder"), "rb") as file:
+        version = int.from_bytes(file.read(12)[10:], "little")
+    #  A member waits for `zgrid upgrade finish` before it takes the last step.
+    check(version == STORAGE_VERSION - (number > 1), "version %d was converted to version %d" % (number, version))
 
 
 def opens(number):
     with Disk() as disk:
         adopt(disk, number)
-        for _ in range(2):  # Also what this release has made of it
+        for _ in range(2):  # The second time after its conversion
             with zgp.Peer(disk.context, disk.node.endpoint, 10) as one:
                 for key in range(100):
                     found = one.ask("GET", "m", b"k%d" % key)
@@ -78,4 +84,4 @@ def scenario():
         opens_collections(number)
 
 
-main("folders of earlier releases", scenario)
+main("data directories of earlier releases", scenario)

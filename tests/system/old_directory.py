@@ -38,8 +38,8 @@ def _edit_register(path, edit):
 def age(path, epochs=0, first=None, range_bits=None):
     """Raises the epoch of every partition by `epochs`. In a cluster, kill all members and edit each in the same way.
 
-    The other arguments need format level 5. The range of the next epoch starts at `first`, which must be above all
-    versions so far, and from there on each range has 2^range_bits numbers."""
+    The range of the next epoch starts at `first`, which must be above all versions so far, and from there on each range
+    has 2^range_bits numbers."""
     def edit(view):
         for row in view[PARTITIONS]:
             row[0] += epochs
