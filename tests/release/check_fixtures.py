@@ -17,12 +17,13 @@ def scenario() -> str:
         if fixture.kind == "members":
             clusters.append((name, partial(open_directory, fixture, restarts=False)))
         else:
-            (clusters if fixture.members else others).append((name, partial(OPENERS[fixture.kind], fixture)))
+            (clusters if len(fixture.members) > 1 else others).append((name, partial(OPENERS[fixture.kind], fixture)))
     others += [("0.2/node, killed during its first starts", partial(open_directory, fixtures["0.2/node"], kills=(1, 1, 2, 3))),
                ("0.7-from-0.2/node, killed during the sweep", partial(interrupt_sweep, fixtures["0.7-from-0.2/node"], 0.1)),
                ("files-0.4/backup, one map", partial(restore, fixtures["files-0.4/backup"], "default")),
                ("a string that looks like an old hash", copy_lookalike)]
-    return run_cases(clusters, others, threads=4)
+    #  Adopted members wait 50 seconds before they vote, so all clusters start at once.
+    return run_cases(clusters, others, threads=len(clusters))
 
 
 main("fixtures of earlier releases", scenario, 400)

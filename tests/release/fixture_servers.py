@@ -20,10 +20,10 @@ class Servers(Cluster):
     stored. `names` is empty for a standalone node."""
 
     def __init__(self, path: str | None, names: tuple[str, ...] = (), settings: Mapping[str, object] = {}, *,
-                 program: str = BUILD, network: str = "127.0.3", **options) -> None:
+                 program: str = BUILD, network: str = "127.0.3", partitions: int = PARTITIONS) -> None:
         defaults = {"storage.actors": 2, "node.routers": 1, "storage.log_bytes": "1048576"}
-        super().__init__(copies=2 if names[1:] else 1, partitions=PARTITIONS, profile="wan" if names[1:] else "lan",
-                         sets={**defaults, **settings}, **options)
+        super().__init__(copies=2 if names[1:] else 1, partitions=partitions, profile="wan" if names[1:] else "lan",
+                         sets={**defaults, **settings})
         self.is_standalone, self.program = not names, program
         for number, name in enumerate(names or ["n1"], 1):
             self.nodes[name] = Node(self, name, f"{network}.{number}")
@@ -47,7 +47,7 @@ class Servers(Cluster):
 
     def wait_ready(self) -> None:
         for node in self.nodes.values():
-            node.ready(90)
+            node.ready(150)
         if len(self.nodes) > 1:
             self.wait_safe(len(self.nodes), 90)
 

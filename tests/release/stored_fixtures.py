@@ -13,13 +13,13 @@ import sys
 import tarfile
 import tempfile
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 
 from releases import Error, format_version, file_states, plain, run
 import fixture_workloads
 import samples
-from fixture_servers import MEMBERS, Servers
+from fixture_servers import MEMBERS, PARTITIONS, Servers
 from samples import SAMPLES, Source
 from check_cluster_keys import context_of, is_served
 from cluster import BUILD, PATIENCE, SOURCE, check, say, wait, zgp
@@ -39,11 +39,12 @@ class Fixture:
     kind: str
     version: int = 0  # Of the data directory or backup
     samples: list[str] = dataclasses.field(default_factory=list)
-    members: Iterable[str] = ()  # Empty for a standalone node
+    members: Sequence[str] = ()  # Empty for a standalone node
     transactions: list[int] = dataclasses.field(default_factory=list)
     keys: int = 0
     jobs: dict[str, list[str]] = dataclasses.field(default_factory=dict)
     password: str = ""
+    partitions: int = PARTITIONS
 
     def __str__(self) -> str:
         return self.archive.name.removesuffix(".tar.xz") + "/" + self.name
@@ -59,7 +60,7 @@ class Fixture:
     @contextlib.contextmanager
     def servers(self, settings: dict[str, object] = {}) -> Iterator[Servers]:
         """Yields servers on a new copy. They need --adopt for their first start."""
-        with self.unpack() as path, Servers(path, tuple(self.members), settings) as servers:
+        with self.unpack() as path, Servers(path, tuple(self.members), settings, partitions=self.partitions) as servers:
             check(servers.versions() == {self.version}, f"{self} has the storage versions {servers.versions()}")
             yield servers
 
@@ -71,9 +72,10 @@ def _single_members() -> Iterator[Fixture]:
                                                    ("0.5", 6, 5, ["DeadLetters", "Fences", "EditedString", "ProtectedMap"]),
                                                    ("0.6", 7, 5, ["IdleConsumer", "Locks", "KeptEntries"])):
         archive, names = DIRECTORY / f"files-{release}.tar.xz", names + more
-        yield Fixture(archive, "storage", "node", version, names, MEMBERS[:1])
+        yield Fixture(archive, "storage", "node", version, names, MEMBERS[:1], partitions=32)
         yield Fixture(archive, "backup", "backup", backup_version, names)
-    yield Fixture(archive, "compacted", "node", version, [name for name in names if name != "EditedString"], MEMBERS[:1])
+    names = [name for name in names if name != "EditedString"]  # Later writes have displaced its history
+    yield Fixture(archive, "compacted", "node", version, names, MEMBERS[:1], partitions=32)
 
 
 def read_fixtures() -> dict[str, Fixture]:
@@ -119,7 +121,7 @@ def kill_after_changes(servers: Servers, count: int) -> bool:
         with contextlib.suppress(FileNotFoundError):  # A file was renamed or deleted meanwhile
             return [file_states(path) for path in servers.paths.values()]
 
-    before, end = states(), time.monotonic() + 90 * PATIENCE
+    before, end = states(), time.monotonic() + 150 * PATIENCE
     servers.launch_all("--adopt")
     while count and not all(node.ready(0.0002, wanted=False) for node in servers.nodes.values()):
         check(all(node.alive for node in servers.nodes.values()), "a server has exited during its start")
