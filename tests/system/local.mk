@@ -169,29 +169,19 @@ tests_system_planted_zgridd_SOURCES = tests/system/planted_bug.c $(zgridd_SOURCE
 tests_system_planted_zgridd_CPPFLAGS = $(NODE_CPPFLAGS) -DMUTANTS
 tests_system_planted_zgridd_LDADD = libzgrid-inner.la
 
-#  Earlier releases, from the repository's history
-RELEASE_TESTS = tests/release/check_release.py tests/release/check_release_0_2.py tests/release/check_release_0_3.py
-RELEASE_TESTS += tests/release/check_tool_output.py
-RELEASE_TESTS += tests/release/check_release_command.sh
-EXTRA_DIST += tests/system/guides.py
-EXTRA_DIST += tests/release/pinned_output.py tests/release/tool-output.txt
-RELEASE_TESTS += tests/release/check_release_0_4.py tests/release/check_files_0_4.py tests/release/check_new_options.py
-RELEASE_TESTS += tests/release/check_release_0_5.py tests/release/check_files_0_5.py tests/release/check_full_upgrade.py
-RELEASE_TESTS += tests/release/check_release_0_6.py tests/release/check_files_0_6.py tests/release/check_refusals_0_6.py
-RELEASE_TESTS += tests/release/check_systemd.py
-EXTRA_DIST += tests/system/booted.py
-check_PROGRAMS += tests/release/new_options
-tests_release_new_options_SOURCES = tests/release/new_options.c
-tests_release_new_options_CPPFLAGS = $(USER_CPPFLAGS) $(CZMQ_CFLAGS) $(ZMQ_CFLAGS)
-tests_release_new_options_LDADD = libzgrid.la $(CZMQ_LIBS) $(ZMQ_LIBS)
+#  Upgrades from the previous release, and the files that earlier releases stored
+RELEASE_TESTS = tests/release/check_fixtures.py tests/release/check_fixtures_all.py tests/release/check_old_members.py \
+    tests/release/check_upgrade.py tests/release/check_upgrade_all.py tests/release/check_systemd.py \
+    tests/release/check_tool_output.py tests/release/check_release_command.sh
 dist_check_SCRIPTS += $(RELEASE_TESTS)
 TESTS += $(RELEASE_TESTS)
-EXTRA_DIST += tests/release/libtool.sh
-EXTRA_DIST += tests/release/releases.py tests/release/deployment.py tests/release/build.sh tests/release/packages.sh
-EXTRA_DIST += tests/release/upgrades.py tests/release/level_4_samples.py tests/release/files-0.4.tar.xz
-EXTRA_DIST += tests/release/level_4_workers.py tests/release/level_5_samples.py tests/release/files-0.5.tar.xz
-EXTRA_DIST += tests/release/level_5_workers.py tests/release/level_6_samples.py tests/release/files-0.6.tar.xz
-EXTRA_DIST += tests/release/saved_files.py
+EXTRA_DIST += tests/system/guides.py tests/system/booted.py
+EXTRA_DIST += tests/release/pinned_output.py tests/release/tool-output.txt
+EXTRA_DIST += tests/release/build.sh tests/release/libtool.sh tests/release/packages.sh tests/release/releases.py \
+    tests/release/deployment.py tests/release/upgrade_workers.py tests/release/samples.py \
+    tests/release/fixture_servers.py tests/release/fixture_workloads.py tests/release/stored_fixtures.py \
+    tests/release/write_fixtures.py tests/release/fixtures \
+    tests/release/files-0.4.tar.xz tests/release/files-0.5.tar.xz tests/release/files-0.6.tar.xz
 
 #  Clusters of real processes; each is a row of the table in doc/consistency.md
 CLUSTER_TESTS = tests/system/check_cluster_kill.py tests/system/check_cluster_kill_two.py \
@@ -214,7 +204,6 @@ CLUSTER_TESTS += tests/system/check_protected_maps.py
 CLUSTER_TESTS += tests/system/check_keep_command.py
 CLUSTER_TESTS += tests/system/check_lock_supervisor.py tests/system/check_signal_matrix.py
 EXTRA_DIST += tests/system/signal_counter.py
-RELEASE_TESTS += tests/release/check_keep_command_0_6.py
 CLUSTER_TESTS += tests/system/check_repeated_commands.py
 EXTRA_DIST += tests/system/hidden-entries.tar.gz tests/system/tool_runs.py
 CLUSTER_TESTS += tests/system/check_kubernetes_life_cycle.py
