@@ -74,7 +74,10 @@ def mirror(source, target):
 
 def job_entries(peer, name):
     """Returns the keys under which a mirror's target stores the leases of a map, and the record that it has them all."""
-    keys = peer.ask("SCAN", "zgrid.mirror", None, None, {"count": 1000}).value
+    keys, cursor = [], None
+    while cursor != 0:
+        page = peer.ask("SCAN", "zgrid.mirror", None, None, {"count": 1000, "cursor": cursor or 0})
+        keys, cursor = keys + page.value, page.meta["cursor"]
     return [key for key in keys if key.startswith(b"\xff") and name in key]
 
 
