@@ -194,6 +194,12 @@ TEST (only_a_cluster_before_the_previous_level_is_too_old)
     }
 }
 
+TEST (a_member_of_the_previous_release_that_has_left_is_not_too_old)
+{
+    ck_assert_int_eq (s_connect_at_level (1, false), ZGRID_OK);
+    ck_assert_int_eq (s_connect_at_level (0, false), ZGRID_CLUSTER_MISMATCH);
+}
+
 TEST (a_lazy_client_holds_its_writes_until_the_cluster_is_upgraded)
 {
     ck_assert_int_eq (s_connect_at_level (VIEW_LEVEL_OLDEST - 1, true), ZGRID_OK);

@@ -7,6 +7,16 @@
 #include "cluster/view/view.h"
 #include "protocol/wire.h"
 
+//  A member of the previous release reports this level once it has left its cluster. It still forwards
+//  requests, and the tool must be able to ask it about itself.
+#define S_LEVEL_AFTER_LEAVING 1
+
+static bool
+s_is_too_old (const cluster_id_t *self)
+{
+    return self->level < VIEW_LEVEL_OLDEST && self->level != S_LEVEL_AFTER_LEAVING;
+}
+
 static bool
 s_set_name (cluster_id_t *self, bytes_t name)
 {
@@ -64,7 +74,7 @@ cluster_identity_accepts (const cluster_id_t *self, const cluster_id_t *other)
     //  The level of a cluster never falls, so it needs no second check.
     if (cluster_identity_has_same_id (self, other))
         return true;
-    return other->level >= VIEW_LEVEL_OLDEST && (!self->has_name || strcmp (self->name, other->name) == 0);
+    return !s_is_too_old (other) && (!self->has_name || strcmp (self->name, other->name) == 0);
 }
 
 void
@@ -80,7 +90,7 @@ void
 cluster_identity_explain (const cluster_id_t *self, const cluster_id_t *other, const char *endpoint,
                           char text[CLUSTER_MISMATCH_SIZE])
 {
-    if (other->level < VIEW_LEVEL_OLDEST)
+    if (s_is_too_old (other))
         snprintf (text, CLUSTER_MISMATCH_SIZE,
                   "the cluster at %.100s is too old; upgrade it to format level %d, or use the client or "
                   "zgrid tool of its own release",
