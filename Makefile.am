@@ -67,7 +67,7 @@ include packaging/local.mk
 #  Checks of the tree itself
 CHECKS = tools/check-layers.sh tools/check-libraries.sh tools/check-sizes.sh tools/check-words.sh tools/check-headers.sh \
     tools/check-format.sh tools/check-tree.sh tools/check-scripts.sh tools/check-types.sh tools/check-circles.py \
-    tools/check-promises.sh tools/check-page.py tools/check-situations.py tools/check-tidy.sh \
+    tools/check-interface.sh tools/check-page.py tools/check-situations.py tools/check-tidy.sh \
     tools/check-examples.sh tools/check-actors.py tools/check-client-tables.py tools/check-blocking-client.py \
     tools/check-figures.py
 dist_check_SCRIPTS += $(CHECKS)
@@ -76,7 +76,7 @@ TESTS += $(CHECKS)
 else
 TESTS += tools/check-libraries.sh
 endif
-EXTRA_DIST += tools/named-tests.mk tools/lint-exempt.txt tools/circles.txt tools/layers.txt tools/size-debt.txt tools/promises.txt \
+EXTRA_DIST += tools/named-tests.mk tools/lint-exempt.txt tools/circles.txt tools/layers.txt tools/size-debt.txt tools/interface.txt \
     tools/test-groups.mk tools/long-tests.txt tools/run-test.sh tools/list-api.py tools/unit-pairs.txt tools/steps.sh tools/check-install.sh \
     tools/toolchains.sh \
     tools/test-defaults.mk tools/lint.sh tools/arm64-root.sh $(FOLDER_READMES) $(DOCUMENTS)

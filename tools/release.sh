@@ -175,6 +175,4 @@ case $DEB_BUILD_OPTIONS in
 esac
 grep -q "^## $version - " CHANGELOG.md \
     || echo "Do not publish these packages: CHANGELOG.md has no heading '## $version - DATE'."
-grep -q "^${version%.*} " tools/promises.txt \
-    || echo "Do not publish these packages: tools/promises.txt has no lines for ${version%.*}."
 cd "$TOP" && rm -rf "$work"

@@ -159,7 +159,7 @@ GROUP_TIMED = $(filter-out $(GROUP_SOURCE) $(GROUP_BATCH) $(GROUP_SYSTEM) $(GROU
 #  `./runtests quick` runs `make lint` and these tests. The checks among them are those that it leaves out.
 
 GROUP_PRECOMMIT = $(filter tests/unit/%,$(TESTS)) tests/sim/check_sim.sh tests/system/check_docs.sh \
-    tools/check-layers.sh tools/check-libraries.sh tools/check-promises.sh tools/check-situations.py
+    tools/check-layers.sh tools/check-libraries.sh tools/check-interface.sh tools/check-situations.py
 
 #  -------------------------------------------------------------------------------------------------------------
 #  The steps that run the same tests in other builds
