@@ -1,6 +1,6 @@
 #  SPDX-License-Identifier: MPL-2.0
 AC_PREREQ([2.69])
-AC_INIT([zgrid], [0.7.0], [], [zgrid])
+AC_INIT([zgrid], [0.8.0], [], [zgrid])
 #  -O3 is a tenth faster than -O2 where records are many. With a sanitizer it takes several times as long to
 #  build, finds no more, and gcc warns of more that is none
 AS_CASE([${enable_sanitizer-no}], [no], [: ${CFLAGS="-g -O3"}], [: ${CFLAGS="-g1 -O1"}])

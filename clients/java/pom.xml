@@ -5,7 +5,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>zgrid</groupId>
   <artifactId>zgrid-client</artifactId>
-  <version>0.7.0</version>
+  <version>0.8.0</version>
   <name>zgrid client</name>
   <description>Client of zgrid, a distributed in-memory map</description>
   <licenses>

@@ -32,7 +32,7 @@ spec:
             seccompProfile: {type: RuntimeDefault}
           initContainers:
             - name: zgrid
-              image: zgrid:0.7.0
+              image: zgrid:0.8.0
               command: [zgrid, backup, /scratch/backup, --verify]
               env:
                 - {name: ZGRID_SERVER, value: "tcp://zgrid:3320"}

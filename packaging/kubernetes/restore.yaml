@@ -40,7 +40,7 @@ spec:
             - {name: scratch, mountPath: /scratch}
       containers:
         - name: zgrid
-          image: zgrid:0.7.0
+          image: zgrid:0.8.0
           command: [zgrid, restore, /scratch/backup]
           env:
             - {name: ZGRID_SERVER, value: "tcp://zgrid:3320"}

@@ -79,7 +79,7 @@ spec:
                   matchLabels: {app: zgrid}
       containers:
         - name: zgridd
-          image: zgrid:0.7.0
+          image: zgrid:0.8.0
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}

@@ -24,7 +24,7 @@ from .errors import (Cancelled, Closed, ClusterMismatch, CodecError, Conflict, C
                      InvalidCursor, LeaseLost, Locked, LockLost, Maybe, NameTaken, Refused, Replaced, ServerTooOld,
                      TableTooLarge, Timeout, Unavailable, UpdateTooLarge)
 
-__version__ = "0.7.0"
+__version__ = "0.8.0"
 #  List and Set are left out, so that `from zgrid import *` does not hide those of the typing module.
 __all__ = ["Cancelled", "Change", "Closed", "ClusterMismatch", "Codec", "CodecError", "Conflict", "CursorExpired", "Election",
            "Entry", "Error", "Fence", "Fenced", "Full", "Grid", "Hash", "InvalidCursor", "Job", "KeptEntry", "Leader",
