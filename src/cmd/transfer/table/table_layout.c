@@ -103,11 +103,41 @@ s_find_named_header (const s_sample_t *self, const table_options_t *options)
     return standard ? top : TABLE_NONE;
 }
 
+//  Returns a key without the number at its end, or nothing if it has no such number.
+static bytes_t
+s_numbered_prefix (const csv_row_t *row)
+{
+    bytes_t key = csv_cell (row, 0);
+    size_t size = key.size;
+    while (size && key.data[size - 1] >= '0' && key.data[size - 1] <= '9')
+        size--;
+    return bytes_of (key.data, size < key.size ? size : 0);
+}
+
+//  A first row such as user:1 is data if the next row has the same key with another number.
+static bool
+s_starts_with_series (const s_sample_t *self)
+{
+    if (self->count < 2 || csv_width (&self->rows[0]) < 2)
+        return false;
+    bytes_t prefix = s_numbered_prefix (&self->rows[0]);
+    return prefix.size && bytes_equal (prefix, s_numbered_prefix (&self->rows[1]));
+}
+
+static bool
+s_has_header (const s_sample_t *self, const table_options_t *options)
+{
+    if (options->header != TABLE_HEADER_AUTO)
+        return options->header != TABLE_HEADER_NO;
+    return s_is_name (options->key_column) || s_is_name (options->value_column)
+           || !s_starts_with_series (self) || s_find_named_header (self, options) != TABLE_NONE;
+}
+
 //  Sets *row to the header, or else to the first row. Returns a message if the user has to decide.
 static const char *
 s_find_header (const s_sample_t *self, const table_options_t *options, size_t *row)
 {
-    *row = options->header == TABLE_HEADER_NO ? 0 : s_find_named_header (self, options);
+    *row = s_has_header (self, options) ? s_find_named_header (self, options) : 0;
     if (*row != TABLE_NONE)
         return nullptr;
     *row = s_skip_titles (self);
@@ -252,7 +282,7 @@ s_detect_rows (table_layout_t *self, const table_options_t *options, s_sample_t 
     if (sample->count == 0)
         return nullptr;
     const char *error = s_find_header (sample, options, &row);
-    self->has_header = options->header != TABLE_HEADER_NO;
+    self->has_header = s_has_header (sample, options);
     if (self->has_header && self->dialect.separator != '\t'
         && s_has_space_after_separators (&sample->rows[row])) {
         self->dialect.skip_spaces = true;
