@@ -65,7 +65,8 @@ include packaging/local.mk
 
 #  ------------------------------------------------------------------------------------------------
 #  Checks of the tree itself
-CHECKS = tools/check-layers.sh tools/check-libraries.sh tools/check-sizes.sh tools/check-words.sh tools/check-headers.sh \
+CHECKS = tools/check-layers.sh tools/check-levels.sh \
+    tools/check-libraries.sh tools/check-sizes.sh tools/check-words.sh tools/check-headers.sh \
     tools/check-format.sh tools/check-tree.sh tools/check-scripts.sh tools/check-types.sh tools/check-circles.py \
     tools/check-interface.sh tools/check-page.py tools/check-situations.py tools/check-tidy.sh \
     tools/check-examples.sh tools/check-actors.py tools/check-client-tables.py tools/check-blocking-client.py \

@@ -19,7 +19,7 @@ def with_lists (path):
     source = path.read_text (encoding="utf-8")
     if path.suffix != ".c" or '.def"' not in source:
         return source
-    lists = re.sub (r'^#\s*include (?!.*\.def").*', "", source, flags=re.M)
+    lists = re.sub (r'^#\s*(embed|include) (?!.*\.def").*', "", source, flags=re.M)
     return source + subprocess.run (["cpp", "-P", "-w", f"-I{path.parent}", "-Isrc/core", "-Isrc", "-Iinclude"],
                                     input=lists, stdout=subprocess.PIPE, encoding="utf-8", check=True).stdout
 

@@ -15,11 +15,10 @@ installed ()
     "$@" > /dev/null 2>&1 || { missing="$missing $name"; return 1; }
 }
 
-if installed cppzmq ls /usr/include/zmq.hpp && installed clang-tidy command -v clang-tidy; then
+if installed cppzmq ls /usr/include/zmq.hpp && installed clang-tidy-22 command -v clang-tidy-22; then
     omitted=
     [ "$TEST_SIZE" != short ] || omitted='-clang-analyzer-*,-bugprone-reserved-identifier'
-    #  clang-tidy 14 knows C++23 only by the name of its draft.
-    clang-tidy --quiet --checks="$omitted" examples/cpp/client.cpp -- -std=c++2b -DMSGPACK_NO_BOOST \
+    clang-tidy-22 --quiet --checks="$omitted" examples/cpp/client.cpp -- -std=c++23 -DMSGPACK_NO_BOOST \
         || failed=1
 fi
 if installed clang-format-14 command -v clang-format-14; then

@@ -61,6 +61,7 @@ on_files tools/check-scripts.sh "$existing"
 start tools/check-sizes.sh
 start tools/check-words.sh
 start tools/check-tree.sh
+start tools/check-levels.sh
 start tests/system/check_links.py
 if_changed '^src/.*\.[ch]$' tools/check-types.sh
 if_changed '^src/.*\.([ch]|def)$|^tools/circles\.txt$' tools/check-circles.py

@@ -240,10 +240,8 @@ s_refusals (void)
     printf ("| Number | Name | Status | Meaning |\n|---:|---|---|---|\n");
 #define REFUSAL(name, number, status, text, meaning) \
     printf ("| %d | %s | %s | %s |\n", number, #name, #status, meaning);
-#define OLDER_REFUSAL(...)
 #include "protocol/refusal.def"
 #undef REFUSAL
-#undef OLDER_REFUSAL
 }
 
 //  The first of some words.

@@ -16,6 +16,7 @@ libzgrid_core_la_SOURCES += \
     src/core/cluster/consensus/forced_quorum.c \
     src/core/cluster/consensus/map_admin.c src/core/cluster/consensus/master_choice.c \
     src/core/cluster/consensus/member_fit.c src/core/cluster/consensus/planned_stop.c \
+    src/core/cluster/consensus/swept_partitions.c \
     src/core/cluster/health/alarm.c src/core/cluster/health/capacity.c src/core/cluster/health/disk_watch.c \
     src/core/cluster/health/port_check.c \
     src/core/cluster/health/health.c src/core/cluster/health/settings_report.c src/core/cluster/health/wait_window.c \
@@ -51,6 +52,7 @@ libzgrid_core_la_SOURCES += \
     src/core/data/collections/owned_rows.c \
     src/core/data/collections/packer.c src/core/data/collections/score_index.c src/core/data/collections/sorted_set.c \
     src/core/data/collections/stream.c src/core/data/collections/stream_info.c src/core/data/collections/string_commands.c \
+    src/core/data/collections/unswept_hash.c src/core/data/old_formats/old_hash.c src/core/data/old_formats/old_view.c \
     src/core/data/entries/access_clock.c src/core/data/entries/fifo.c src/core/data/entries/ghost.c \
     src/core/data/entries/index.c src/core/data/entries/memory_release.c src/core/data/entries/page_runs.c \
     src/core/data/entries/reclaim.c src/core/data/entries/slab.c src/core/data/entries/store.c \
@@ -160,7 +162,7 @@ libzgrid_core_la_SOURCES += \
     src/core/router/transactions/committer_queue.c src/core/router/transactions/contention.c \
     src/core/router/transactions/resolver.c \
     src/core/storage/execute.c src/core/storage/holder_report.c src/core/storage/intent_monitor.c \
-    src/core/storage/kept_lapses.c src/core/storage/resume.c src/core/storage/storage.c \
+    src/core/storage/hash_sweep.c src/core/storage/kept_lapses.c src/core/storage/resume.c src/core/storage/storage.c \
     src/core/storage/storage_housekeeping.c src/core/storage/storage_reader.c src/core/storage/storage_stats.c \
     src/core/storage/table_limits.c \
     src/core/storage/ap/ap.c src/core/storage/ap/ap_disk.c src/core/storage/ap/ap_maps.c src/core/storage/ap/ap_record.c \

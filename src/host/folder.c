@@ -499,6 +499,13 @@ s_lock (folder_t *self, buf_t *why)
             return text_fail (why, "%s is in use by another process", self->path);
         return text_fail (why, "%s is in use by process %ld", self->path, strtol (text, NULL, 10));
     }
+    return true;
+}
+
+static bool
+s_record_process (folder_t *self, buf_t *why)
+{
+    char text[24];
     int size = snprintf (text, sizeof text, "%ld\n", (long) getpid ());
     if (folder_truncate (self->lock, 0) && folder_write_bytes (self->lock, bytes_of (text, (size_t) size), 0))
         return true;
@@ -553,8 +560,8 @@ s_identify (folder_t *self, bool adopts, buf_t *why)
                self->path);
 }
 
-bool
-folder_open (folder_t *self, const char *path, bool adopts, buf_t *why)
+static bool
+s_open (folder_t *self, const char *path, buf_t *why)
 {
     *self = (folder_t) { .path = strdup (path), .folder = -1, .lock = -1 };
     if (!self->path)
@@ -567,7 +574,19 @@ folder_open (folder_t *self, const char *path, bool adopts, buf_t *why)
     self->absolute = self->folder < 0 ? NULL : realpath (path, NULL);
     if (!self->absolute)
         return folder_fail (self, "open", NULL, why);
-    return s_lock (self, why) && s_identify (self, adopts, why);
+    return s_lock (self, why);
+}
+
+bool
+folder_open (folder_t *self, const char *path, bool adopts, buf_t *why)
+{
+    return s_open (self, path, why) && s_record_process (self, why) && s_identify (self, adopts, why);
+}
+
+bool
+folder_peek (folder_t *self, const char *path, buf_t *why)
+{
+    return s_open (self, path, why) && s_identify (self, true, why);
 }
 
 void

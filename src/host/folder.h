@@ -29,6 +29,10 @@ typedef struct {
 bool
     folder_open (folder_t *self, const char *path, bool adopts, buf_t *why);
 
+//  The same for a caller that only reads. It accepts a copy, and does not record its process ID.
+bool
+    folder_peek (folder_t *self, const char *path, buf_t *why);
+
 //  Accepts a folder that is not open.
 void
     folder_close (folder_t *self);

@@ -541,8 +541,10 @@ s_start_serving (zgrid_node_t *self)
         actor_destroy (&self->announcer, 0);
         if (status == ZGRID_OK && !node_test_ports (self, true))
             status = ZGRID_UNAVAILABLE;
-        if (status == ZGRID_OK)
+        if (status == ZGRID_OK) {
+            journal_load_end_conversion (&self->disk);
             return status;
+        }
         s_stop_all (self);
         if (s_must_adopt_partitions (self)) {
             if ((status = zgrid_node_check (self)) != ZGRID_OK)

@@ -142,9 +142,14 @@ node_start_announcer (zgrid_node_t *self)
     if (!node_has_disk (self) || !node_has_peers (self))
         return true;
     node_id_t id;
-    view_t *view = journal_load_peek (node_text (self, SETTING_storage_path), &id);
+    bool is_converted;
+    view_t *view = journal_load_peek (node_text (self, SETTING_storage_path), &id, &is_converted);
     if (!view)
         return true;
+    if (is_converted && !node_check_old_members (self, view, id)) {
+        view_destroy (&view);
+        return false;
+    }
     uint64_t detection = view->agreed.detection ? view->agreed.detection : self->timing.detection;
     load_announcer_args_t args = { .view = view, .id = id, .interval = detection / 8 };
     self->announcer = node_start_actor (self, "announcer", &load_announcer_spec, &args);

@@ -259,6 +259,10 @@ node_read_disk (zgrid_node_t *self)
     snprintf (count, sizeof count, "%" PRIu64, entries);
     snprintf (milliseconds, sizeof milliseconds, "%" PRIu64, actor_boot () - self->disk_config.now.now);
     s_log_damage (self);
+    if (self->disk.view && self->disk.stored_level < VIEW_LEVEL_OLDEST)
+        log_line (self->log, LEVEL_INFO,
+                  "converting the data directory; its old release cannot open it again", "path",
+                  self->disk.folder.path, NULL);
     if (self->disk.view)
         log_line (self->log, LEVEL_INFO, "read back", "path", self->disk.folder.path, "entries", count,
                   "milliseconds", milliseconds, NULL);

@@ -453,7 +453,12 @@ node_note_rejection (zgrid_node_t *self);
 bool
 node_begin_life (zgrid_node_t *self);
 
-//  Starts the load announcer, if this is a returning member.
+//  node_old_members.c: returns false, after node_fail, if another member of this stored view answers at a
+//  format level that is no longer supported. `id` is this member's.
+[[nodiscard]] bool
+node_check_old_members (zgrid_node_t *self, const view_t *view, node_id_t id);
+
+//  Starts the load announcer, if this is a returning member whose data directory may be used.
 bool
 node_start_announcer (zgrid_node_t *self);
 

@@ -32,9 +32,6 @@ s_start (zgrid_node_t *self, const char *endpoint, const char *mesh_endpoint)
         .mesh_affinity = node_peer_affinity (self),
         .keyring = node_keyring (self),
         .message_max = settings_uint (settings, SETTING_pubsub_message_max),
-        .early_message_max = settings_is_configured (settings, SETTING_pubsub_message_max)
-                                 ? 0
-                                 : PUBSUB_EARLY_MESSAGE_MAX,
         .curve = node_listens_with (self),
         .queue_max = settings_uint (settings, SETTING_pubsub_queue_bytes),
         .subscriptions_max = settings_uint (settings, SETTING_pubsub_subscriptions),

@@ -70,19 +70,19 @@ def keep_expiry_in_sandbox(client):
 
 
 def store_hash_lookalikes(client):
-    """A hash in a string is a mark, and then the sizes and bytes of each field."""
+    """Any bytes are a string, even those that an old format used for a hash: a prefix, and each field's sizes and bytes."""
     mark = b"\xffhash\x00\x01\n"
     field = struct.pack("<II", 1, 2000) + b"f" + b"v" * 2000
-    for value in mark, mark + b"text", mark + field[:-1], mark + field + b"more":
+    for value in mark, mark + field[:-1], mark + field, mark + field + b"more":
         check(client.value("SET", "odd", value) == b"OK" and client.value("GET", "odd") == value
               and client.value("EVAL", "return redis.call('GET', KEYS[1])", 1, "odd") == value, "%r is unreadable" % value[:20])
         check(client.value("TYPE", "odd") == b"string" and client.value("HSET", "odd", "f", 1).startswith("WRONGTYPE"),
               "%r is taken for a hash" % value[:20])
-    client.value("SET", "odd", mark + field[:-1])
-    for command in (["SET", "odd", mark + field], ["APPEND", "odd", "v"], ["SETBIT", "odd", 8 * len(mark + field) - 1, 1],
+    for command in (["APPEND", "odd", "v"],
                     ["EVAL", "return redis.call('SETRANGE', KEYS[1], ARGV[1], 'v')", 1, "odd", len(mark + field) - 1]):
-        check("mistaken for a hash" in client.value(*command), "%s stores a string that cannot be read" % command[0])
-    check(client.value("GETDEL", "odd") == mark + field[:-1], "a refused command has changed the string")
+        client.value("SET", "odd", mark + field[:-1])
+        client.value(*command)
+        check(client.value("GETDEL", "odd") == mark + field, "%s cannot complete such a string" % command[0])
 
 
 def transfer_between_actors(address):

@@ -202,8 +202,11 @@ def load_dump(fixture: Fixture) -> None:
             #  The file has a SET for each of them, and the server cannot know where a command came from.
             with node.peer() as peer:
                 check(HASHES.count_strings(peer) == len(HASHES.KEYS), "SET has not stored a string")
-        else:
-            verify_contents(node, fixture, Source.DUMP)
+            mark = b'"type":"string",'  # doc/upgrading.md converts them by removing this
+            marked = [line for line in node.zgrid("--map", map, "dump").splitlines(True) if mark in line]
+            pathlib.Path(path + ".jsonl").write_bytes(b"".join(marked).replace(mark, b""))
+            load_file(node, map, path + ".jsonl")
+        verify_contents(node, fixture, Source.DUMP)
 
 
 def copy_lookalike() -> None:

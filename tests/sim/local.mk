@@ -9,6 +9,7 @@ SIM_SOURCES = tests/sim/sim.h tests/sim/sim_chance.c tests/sim/sim_chance.h \
     tests/sim/sim_ap_retry.c tests/sim/sim_ap_retry.h \
     tests/sim/sim_clocks.c tests/sim/sim_clocks.h \
     tests/sim/sim_upgrade.c tests/sim/sim_upgrade.h \
+    tests/sim/sim_old_hashes.c tests/sim/sim_old_hashes.h \
     tests/sim/sim_wraps.c tests/sim/sim_wraps.h \
     tests/sim/sim_rollback.c tests/sim/sim_rollback.h tests/sim/sim_scenario_rollback.c \
     tests/sim/sim_rollback_steps.c tests/sim/sim_rollback_steps.h tests/sim/sim_scenario_jump.c \

@@ -13,7 +13,6 @@
 #include "router/transactions/resolver.h"
 #include "sim_mixed.h"
 #include "protocol/status.h"
-#include "protocol/released_features.h"
 
 #define S_GATEWAYS SERIAL_CLIENTS
 #define S_MIXED 4          // Gateways from this one on run the mixed workload

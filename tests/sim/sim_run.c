@@ -22,6 +22,7 @@
 #include "sim_limits.h"
 #include "sim_settings.h"
 #include "sim_subscribers.h"
+#include "sim_old_hashes.h"
 #include "sim_upgrade.h"
 
 #define S_PATIENCE (60 * SIM_SECOND) // After the faults, until everything must be well
@@ -156,7 +157,8 @@ s_is_settled (sim_t *sim, char *why, size_t size)
            && subscribers_side_settled (sim, why, size) && watch_side_settled (sim, why, size)
            && follow_side_settled (sim, why, size) && collection_side_settled (sim, why, size)
            && kept_side_settled (sim, why, size) && owned_side_settled (sim, why, size)
-           && backup_side_settled (sim, why, size) && upgrade_settled (sim, why, size);
+           && backup_side_settled (sim, why, size) && upgrade_settled (sim, why, size)
+           && old_hashes_settled (sim, why, size);
 }
 
 //  From time to time: has this phase come to its end?
@@ -255,6 +257,7 @@ s_set_up (sim_t *sim)
         sim->recent[key] = LINEAR_ABSENT;
     }
     upgrade_start (sim);
+    old_hashes_start (sim);
     for (uint32_t slot = 0; slot < sim->plan.slots; slot++)
         process_start (sim, slot);
     bool restores = sim->backup != NULL; // Then clients and lockers begin when that is done

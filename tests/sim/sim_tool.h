@@ -10,7 +10,7 @@
 #define TOOL_REQUESTS_MAX (2 * SIM_PARTITIONS_MAX + 16)
 #define TOOL_KEY_MAX 32
 
-typedef enum { TOOL_OF_PROBES, TOOL_OF_OPERATOR, TOOL_USERS } tool_user_t;
+typedef enum { TOOL_OF_PROBES, TOOL_OF_OPERATOR, TOOL_OF_OLD_HASHES, TOOL_USERS } tool_user_t;
 
 typedef struct {
     op_t op;

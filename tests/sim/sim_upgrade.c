@@ -124,8 +124,10 @@ upgrade_start (sim_t *sim)
 bool
 upgrade_settled (sim_t *sim, char *why, size_t size)
 {
-    if (!sim->plan.levels || s_is_finished (sim))
+    if (!sim->plan.levels || (s_is_finished (sim) && !check_newest (sim)->hash_sweep))
         return true;
-    (void) snprintf (why, size, "the upgrade is not finished");
+    (void) snprintf (why, size,
+                     s_is_finished (sim) ? "the sweep for old hashes has not ended"
+                                         : "the upgrade is not finished");
     return false;
 }

@@ -81,6 +81,7 @@ CORE_TESTS += tests/unit/cluster/health/check_port_check
 CORE_TESTS += tests/unit/cluster/health/check_wait_window
 
 CORE_TESTS += tests/unit/cluster/membership/check_about
+CORE_TESTS += tests/unit/cluster/consensus/check_swept_partitions
 CORE_TESTS += tests/unit/cluster/membership/check_admission
 CORE_TESTS += tests/unit/cluster/membership/check_agreed_settings
 CORE_TESTS += tests/unit/cluster/membership/check_clock
@@ -154,6 +155,8 @@ CORE_TESTS += tests/unit/data/partition/check_session_table
 CORE_TESTS += tests/unit/data/partition/check_follower_state
 
 CORE_TESTS += tests/unit/data/backup_files/check_archive_cut
+CORE_TESTS += tests/unit/data/old_formats/check_old_hash
+CORE_TESTS += tests/unit/data/old_formats/check_old_view
 CORE_TESTS += tests/unit/data/backup_files/check_archive_file
 CORE_TESTS += tests/unit/data/backup_files/check_archive_window
 
@@ -265,6 +268,7 @@ CORE_TESTS += tests/unit/storage/check_nomem
 CORE_TESTS += tests/unit/storage/check_resident
 CORE_TESTS += tests/unit/storage/check_storage
 CORE_TESTS += tests/unit/storage/check_storage_reader
+CORE_TESTS += tests/unit/storage/check_hash_sweep
 CORE_TESTS += tests/unit/storage/check_table_limits
 
 CORE_TESTS += tests/unit/router/transactions/check_commit

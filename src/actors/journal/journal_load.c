@@ -7,18 +7,37 @@
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "protocol/feature.h"
+#include "data/old_formats/old_view.h"
 #include "journal_crew.h"
 #include "journal_newest.h"
 #include "journal_sound.h"
 #include "base/text/text.h"
+#include "storage/limits/metadata_memory.h"
 
-#define S_PIECE (2u << 20)  // Bytes that are read at once
-#define S_LARGE (32u << 20) // Of larger snapshots and blocks there is one in memory at a time,
-#define S_LARGE_PART 64     // and of those above this part of the memory limit
+#define S_PIECE (2u << 20)        // Bytes that are read at once
+#define S_LARGE (32u << 20)       // Of larger snapshots and blocks there is one in memory at a time,
+#define S_LARGE_PART 64           // and of those above this part of the memory limit
+#define S_CONVERTING "converting" // This file keeps `is_inheriting` across a crash
 
 //  ------------------------------------------------------------------------------------------------
 //  The view
+
+//  Members convert an old view to the oldest supported level, because one of them may have stored that level
+//  already, and the level must never fall. A standalone node has nobody to agree with.
+static view_t *
+s_decode_view (bytes_t stored, bool alone)
+{
+    const char *reason;
+    if (old_view_level (stored) >= VIEW_LEVEL_OLDEST)
+        return view_decode (stored, &reason);
+    buf_t converted = BUF_INIT;
+    view_t *view = old_view_convert (stored, &converted) ? view_decode (buf_bytes (&converted), &reason)
+                                                         : NULL;
+    buf_clear (&converted);
+    if (view && alone)
+        view_raise_level (view, VIEW_LEVEL);
+    return view;
+}
 
 static void
 s_read_vote (journal_load_t *self, const journal_register_t *kept)
@@ -43,7 +62,6 @@ s_read_view (journal_load_t *self, bool syncs, buf_t *why)
     for (unsigned at = 0; at < 2; at++) {
         buf_t file = BUF_INIT;
         journal_register_t kept;
-        const char *reason;
         const char *name = journal_register_name (at);
         bool read = (!syncs || folder_uncache (&self->folder, name))
                     && folder_read (&self->folder, name, &file);
@@ -57,10 +75,11 @@ s_read_view (journal_load_t *self, bool syncs, buf_t *why)
             && kept.head.number > self->register_number) {
             self->register_number = kept.head.number;
             bool alone = kept.head.version == JOURNAL_VERSION_ALONE;
-            view_t *view = alone || kept.committed ? view_decode (kept.view, &reason) : NULL;
+            view_t *view = alone || kept.committed ? s_decode_view (kept.view, alone) : NULL;
             if (view) {
                 view_destroy (&self->view);
                 self->view = view;
+                self->stored_level = old_view_level (kept.view);
                 s_read_vote (self, &kept);
             }
         }
@@ -404,6 +423,7 @@ s_assumed_time (const journal_load_config_t *config)
 }
 
 //  Durability 24: the clock of a returning member's directory stands still until the voters confirm the time.
+//  An inherited directory has recorded its own machine's time instead of theirs.
 static void
 s_set_clock (journal_load_t *self, const journal_load_config_t *config, uint64_t stopped_at)
 {
@@ -411,20 +431,21 @@ s_set_clock (journal_load_t *self, const journal_load_config_t *config, uint64_t
     *clock = (directory_clock_t) { .stopped_at = stopped_at,
                                    .last_write = self->left,
                                    .trusts_cluster = self->member && self->view->voters_count >= 3
-                                                     && self->view->level >= FEATURE_CLUSTER_TIME };
+                                                     && !self->is_inheriting };
     self->state.time = config->time;
     if (!self->member || !stopped_at || !config->time)
         directory_clock_resume (clock, config->now.now, config->now.wall, config->now.wall);
 }
 
 view_t *
-journal_load_peek (const char *path, uint64_t *node)
+journal_load_peek (const char *path, uint64_t *node, bool *is_converted)
 {
     journal_load_t load = { .folder = { .folder = -1, .lock = -1 } };
     buf_t why = BUF_INIT;
-    bool read = folder_open (&load.folder, path, true, &why) && s_read_view (&load, false, &why);
+    bool read = folder_peek (&load.folder, path, &why) && s_read_view (&load, false, &why);
     view_t *view = read && load.member ? view_copy (load.view) : NULL;
     *node = load.state.node;
+    *is_converted = load.stored_level < VIEW_LEVEL_OLDEST;
     buf_clear (&why);
     journal_load_end (&load);
     return view;
@@ -462,10 +483,13 @@ journal_load_open (journal_load_t *self, const journal_load_config_t *config, bu
     self->finished = state->files_count && state->files[state->files_count - 1].size == self->last_size;
     state->end = reader.end;
     state->has_view = self->view != NULL;
-    state->records_newest = self->folder.self.head.version >= JOURNAL_NEWEST_VERSION;
     state->cluster = self->view ? self->view->cluster : 0;
     if (self->member && !journal_sound_read (&self->folder, config->partitions, self->left, &self->sound_to))
         return folder_fail (&self->folder, "read", "unsynced", why);
+    uint64_t size;
+    self->is_inheriting = self->view
+                          && (old_view_predates_agreed_limits (self->stored_level)
+                              || folder_size (&self->folder, S_CONVERTING, &size));
     s_set_clock (self, config, reader.clock);
     return true;
 }
@@ -628,6 +652,8 @@ journal_load_read (journal_load_t *self, const journal_load_config_t *config, st
     for (uint32_t actor = 0; actor < actors; actor++)
         if (!config->member && (!restored || self->damage.found.size))
             storage_accept_loss (storages[actor]);
+    for (uint32_t actor = 0; self->is_inheriting && actor < actors; actor++)
+        self->has_new_allowances |= metadata_grant_allowances (storages[actor]);
     if (!journal_sound_doubts (buf_bytes (&self->sound_to)))
         buf_reset (&self->sound_to);
     return true;
@@ -655,6 +681,26 @@ s_record_unsynced (const journal_load_t *self, bool later)
            && journal_sound_write (&self->folder, later, sound_to);
 }
 
+//  An old release must not open the directory once it has records that it would misread.
+static bool
+s_begin_conversion (journal_load_t *self, buf_t *why)
+{
+    if (!self->view || self->stored_level >= VIEW_LEVEL_OLDEST)
+        return true;
+    return ((!self->is_inheriting || folder_write (&self->folder, S_CONVERTING, bytes_of (NULL, 0)))
+            && folder_raise_version (&self->folder, journal_version_of_level (self->view->level)))
+           || folder_fail (&self->folder, "write to", NULL, why);
+}
+
+void
+journal_load_end_conversion (journal_load_t *self)
+{
+    //  Only a later start can tell that new allowances have reached the log. If the file stays, that start
+    //  tries again.
+    if (self->is_inheriting && !self->has_new_allowances)
+        (void) folder_remove (&self->folder, S_CONVERTING);
+}
+
 bool
 journal_load_begin (journal_load_t *self, const journal_load_config_t *config, buf_t *why)
 {
@@ -675,7 +721,7 @@ journal_load_begin (journal_load_t *self, const journal_load_config_t *config, b
     if (!folder_list (&self->folder, "part-", s_remove_part, self)) // Unfinished ones
         return folder_fail (&self->folder, "list", NULL, why);
     const folder_use_t use = { state->version, state->node, config->now.wall, self->member };
-    return folder_begin (&self->folder, &use, why);
+    return folder_begin (&self->folder, &use, why) && s_begin_conversion (self, why);
 }
 
 //  Writes a register: the one that is older.
@@ -714,7 +760,6 @@ journal_load_vote (journal_load_t *self, const cluster_vote_t *vote, uint64_t cl
     if (!s_write_register (self, &next, cluster) || !s_write_register (self, &next, cluster))
         return false;
     self->state.has_view = true;
-    self->state.records_newest = self->folder.self.head.version >= JOURNAL_NEWEST_VERSION;
     return folder_note_listed (&self->folder, vote->listed);
 }
 

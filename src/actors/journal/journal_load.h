@@ -14,6 +14,9 @@ typedef struct {
     folder_t folder;
     journal_state_at_start_t state;
     view_t *view; // NULL: there is none yet
+    unsigned stored_level; // The view's format level on disk. Below VIEW_LEVEL_OLDEST, it has been converted
+    bool is_inheriting; // The data is from before agreed times and limits (data/old_formats/old_view.h)
+    bool has_new_allowances; // For that reason, some partition has got an allowance that is not logged yet
     cluster_vote_t vote;
     bool member; // It was kept by a member of a cluster, with that vote and id
     uint64_t register_number;
@@ -38,10 +41,11 @@ typedef struct {
     cluster_time_t *time; // NULL: the downtime is not confirmed by a cluster
 } journal_load_config_t;
 
-//  Returns a member's last view and sets its ID, without waiting for a sync, so the view may not be durable.
-//  The caller owns it. Returns NULL if there is none; journal_load_open reports any error.
+//  Returns a member's last view and sets its ID. It changes no file and waits for no sync, so the view may
+//  not be durable. *is_converted says whether it was stored at a level that is no longer supported. The
+//  caller owns the view. Returns NULL if there is none; journal_load_open reports any error.
 view_t *
-    journal_load_peek (const char *path, uint64_t *node);
+    journal_load_peek (const char *path, uint64_t *node, bool *is_converted);
 
 //  Opens the folder, and reads what is needed of it. False: see why.
 bool
@@ -55,6 +59,10 @@ bool
 //  Takes the folder into use: cuts off a torn end, and syncs what was read (durability 13).
 bool
     journal_load_begin (journal_load_t *self, const journal_load_config_t *config, buf_t *why);
+
+//  Call once the node serves. It ends `is_inheriting` for later starts, if that is possible yet.
+void
+    journal_load_end_conversion (journal_load_t *self);
 
 //  Replaces the view and the vote on disk; a standalone node has an empty vote. vote->view is not used.
 //  False: see errno.

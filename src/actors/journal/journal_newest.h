@@ -6,8 +6,6 @@
 
 #include "host/folder.h"
 
-#define JOURNAL_NEWEST_VERSION 6 // The first version of the data directory that has this file
-
 //  Call once the segment and its name are durable. The file is not synced and errors are ignored, because an
 //  older position never raises a false alarm.
 void

@@ -53,7 +53,6 @@ struct journal_writer {
     uint64_t logs;       // Bytes of all files of the log
     uint64_t synced_at, sync_ns;
     uint64_t slowest[2], minute; // Of the present minute and the one before; when it ends
-    const _Atomic bool *records_newest;
     directory_clock_t clock;
     cluster_time_t *time;
     uint64_t wall_offset; // The Unix time minus the directory's clock, as the current file records it
@@ -417,8 +416,7 @@ s_next_file (journal_writer_t *self, uint64_t size)
         return outcome;
     if (journal_writer_sync (self) != JOURNAL_WRITTEN || !folder_sync (self->folder))
         return JOURNAL_FAILED;
-    if (*self->records_newest)
-        journal_newest_write (self->folder, position);
+    journal_newest_write (self->folder, position);
     s_remove_void (self);
     return JOURNAL_WRITTEN;
 }
@@ -859,7 +857,6 @@ journal_writer_new (journal_state_at_start_t *start, uint64_t log_bytes, bool of
     }
     *self = (journal_writer_t) { .folder = start->folder,
                                  .has_view = &start->has_view,
-                                 .records_newest = &start->records_newest,
                                  .version = start->version,
                                  .node = start->node,
                                  .cluster = start->cluster,

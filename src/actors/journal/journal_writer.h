@@ -33,7 +33,6 @@ typedef struct {
     directory_clock_t clock;
     cluster_time_t *time; // May be NULL
     uint64_t *sizes;    // Bytes of the snapshot of each place of the table
-    _Atomic bool records_newest; // The directory's version has the file of journal_newest.h
     _Atomic bool has_view; // The registers have been written
 } journal_state_at_start_t;
 

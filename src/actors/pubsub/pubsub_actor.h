@@ -74,7 +74,7 @@ typedef struct {
     int mesh_affinity; // I/O threads for other members; 0: any
     keyring_t *keyring; // Keys and rights of subscribers; NULL: there are no keys
     const curve_config_t *curve; // Keys of the server at `endpoint`; NULL: no encryption. Not owned
-    uint64_t message_max, early_message_max; // See pubsub_config_t
+    uint64_t message_max; // See pubsub_config_t
     uint64_t queue_max; // Approximate limit of queued bytes for one subscriber; above it messages are lost
     uint64_t subscriptions_max; // Per connection; above it the connection is closed
     uint64_t names_max; // Bytes of all topic names; a connection that exceeds it is closed

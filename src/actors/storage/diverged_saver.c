@@ -212,9 +212,6 @@ s_encode_manifest (diverged_saver_t *self)
     if (manifest->rows.failed)
         return false;
     manifest->epoch = part->epoch > manifest->epoch ? part->epoch : manifest->epoch;
-    manifest->has_collections = manifest->has_collections || part->has_collections;
-    manifest->needs_level_4 = manifest->needs_level_4 || part->needs_level_4;
-    manifest->needs_level_5 = manifest->needs_level_5 || part->needs_level_5;
     buf_reset (&self->encoded_manifest);
     archive_manifest_encode (manifest, &self->encoded_manifest);
     manifest->rows.size -= sizeof part->row;

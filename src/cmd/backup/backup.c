@@ -14,7 +14,6 @@
 #include "data/backup_files/archive_merge.h"
 #include "data/backup_files/snapshot_chunk.h"
 #include "cluster/view/map_settings_text.h"
-#include "protocol/released_features.h"
 #include "cmd/transfer/snapshots.h"
 #include "cmd/zgrid/queries/cluster.h"
 #include "cmd/zgrid/command_line/commands.h"
@@ -194,9 +193,6 @@ s_end_file (backup_t *self)
                                            : archive_out_close (&self->out)))
         return false;
     buf_add (&self->manifest.rows, &self->part.row, sizeof self->part.row);
-    self->manifest.has_collections |= self->part.has_collections;
-    self->manifest.needs_level_4 |= self->part.needs_level_4;
-    self->manifest.needs_level_5 |= self->part.needs_level_5;
     self->entries += archive_row_keys (self->part.row);
     self->bytes += self->part.row.size;
     self->done++;
@@ -648,7 +644,7 @@ static void
 s_add_orders (archive_manifest_t *manifest, json_t *maps)
 {
     JSON_EACH (map, maps) {
-        //  Older releases reject a setting that they do not know, even if it has its default value.
+        //  The default is left out, so that a restore can never lift a map's protection.
         bool is_protected = map_setting_value (map, MAP_SETTING_protected);
         wire_add_array (&manifest->orders, 2 + 2 * (MAP_SETTINGS - !is_protected));
         wire_add_named_text (&manifest->orders, "map", cluster_text (map, "name"));
@@ -761,6 +757,7 @@ s_prepare (backup_t *self, json_t *tree)
     hash_secret (&self->secret, (const uint8_t *) seed);
     self->manifest.head.cluster = strtoull (cluster_text (tree, "cluster"), NULL, 16);
     self->manifest.partitions = partitions;
+    self->manifest.has_old_hashes = cluster_has_old_hashes (tree);
     self->keys = cluster_partition_keys (partitions);
     self->partitions = calloc (partitions, sizeof *self->partitions);
     self->follower = (follower_t) { .tool = self->tool,
@@ -791,7 +788,10 @@ s_write_files (backup_t *self, json_t *tree)
     int status;
     json_t *latest = cluster_fetch_current (self->tool->client, self->tool->map, &status);
     json_t *maps = s_covered (self, json_object_get (latest ? latest : tree, "maps"));
-    bool good = true;
+    //  The same bytes may be a hash in one partition's file and a string in another's.
+    bool good = !latest || cluster_has_old_hashes (latest) == self->manifest.has_old_hashes
+                || tool_reject (self->tool,
+                                "the cluster's format has changed during the backup; run it again");
     s_add_orders (&self->manifest, maps);
     self->entries = self->done = 0;
     progress_begin (&self->progress, "backed up", self->manifest.partitions * SHARE, self->tool->json);

@@ -15,6 +15,7 @@
 #include "data/locks/lock.h"
 #include "data/backup_files/snapshot_chunk.h"
 #include "protocol/slot.h"
+#include "protocol/feature.h"
 #include "restore.h"
 
 #define BATCH_BYTES (64u << 10)   // Of entries for one partition, unless one is larger
@@ -468,11 +469,13 @@ s_restore (restore_t *self)
     }
     //  A rerun is refused once clients are let in, so from here on a signal must not hide the success.
     tool_catch_stop_signals ();
-    if (!s_order (self, "end", NULL, &entry))
+    if (!s_order (self, "end", self->manifest.has_old_hashes ? NULL : "current", &entry))
         return tool_reject (self->tool,
                             "all entries are restored, but clients may still be locked out; rerun "
                             "this command if `zgrid check` still reports a restore");
     s_wait_until_served (self);
+    if (self->manifest.has_old_hashes && cluster_number (self->plan.cluster, "level") >= FEATURE_HASH_SWEEP)
+        cluster_await_conversion (self->tool);
     return true;
 }
 

@@ -8,6 +8,7 @@
 
 #include "host/clocks.h"
 #include "cmd/transfer/copy/archive_collections.h"
+#include "data/old_formats/old_hash.h"
 #include "protocol/companion_name.h"
 #include "cmd/zgrid/queries/cluster.h"
 #include "cmd/transfer/target.h"
@@ -40,6 +41,23 @@ s_write (void *arg, const copy_entry_t *entry, const char *unsupported)
     s_restore_t *self = arg;
     return unsupported ? copy_fail (&self->error, ZGRID_TOOBIG, "%s", unsupported)
                        : target_add (&self->target, self->tool->map, entry);
+}
+
+static bool
+s_write_string (s_restore_t *self, const snapshot_chunk_entry_t *entry, uint64_t expires_at)
+{
+    copy_entry_t copy = { entry->key, entry->value, true, .expires_at = expires_at };
+    buf_t elements = BUF_INIT;
+    if (self->plan->manifest->has_old_hashes && self->target.mode != TARGET_MERGE_AP
+        && old_hash_matches (entry->value)) {
+        old_hash_to_elements (entry->value, &elements);
+        copy.type = COPY_HASH;
+        copy.value = buf_bytes (&elements);
+    }
+    bool good = elements.failed ? copy_fail (&self->error, ZGRID_NOMEM, "out of memory")
+                                : s_write (self, &copy, nullptr);
+    buf_clear (&elements);
+    return good;
 }
 
 static bool
@@ -78,8 +96,7 @@ s_add_chunk (void *arg, const archive_part_t *part, archive_what_t what, bytes_t
             continue;
         else if (entry.is_collection)
             archive_collections_add_head (&self->collections, entry, expires_at);
-        else if (!s_write (self, &(copy_entry_t) { entry.key, entry.value, true, .expires_at = expires_at },
-                           NULL))
+        else if (!s_write_string (self, &entry, expires_at))
             return false;
     }
     return true;

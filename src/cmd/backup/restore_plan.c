@@ -13,6 +13,7 @@
 #include "cmd/zgrid/queries/all_stats.h"
 #include "cmd/zgrid/queries/cluster.h"
 #include "cmd/zgrid/queries/durability.h"
+#include "protocol/feature.h"
 #include "restore.h"
 
 //  The entries that will be restored. The memory is a lower bound, so a backup that fits is never refused.
@@ -499,6 +500,11 @@ restore_check (tool_t *tool, restore_plan_t *plan)
         return code;
     if (!tool->map_explicit && !s_allows_min_sync (tool, plan))
         return EXIT_REFUSED;
+    if (!plan->manifest->has_old_hashes && cluster_number (plan->cluster, "level") < FEATURE_HASH_SWEEP) {
+        tool_complain (tool, "the backup needs a newer format level; upgrade all members and run "
+                             "`zgrid upgrade finish`. Nothing was restored");
+        return EXIT_REFUSED;
+    }
     s_find_ap_maps (tool, plan, entries);
     s_contents_t contents = { .plan = plan,
                               .map = bytes_str (tool->map_explicit ? tool->map : NULL),

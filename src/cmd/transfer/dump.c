@@ -13,8 +13,11 @@
 #include "cmd/zgrid/queries/cluster.h"
 #include "cmd/zgrid/command_line/commands.h"
 #include "cmd/zgrid/terminal/progress.h"
+#include "data/old_formats/old_hash.h"
 #include "host/clocks.h"
 #include "collections.h"
+#include "input_entry.h"
+#include "zgrid_collection.h"
 
 #define BATCH_RECORDS 512
 #define TRIES 3 // Of one step of the iteration
@@ -78,7 +81,7 @@ s_add_base64_cell (dump_t *self, bytes_t bytes)
 
 //  Prints the columns of TABLE_DUMP_HEADER. Returns false if stdout is broken.
 static bool
-s_print_csv (dump_t *self, bytes_t key, bytes_t value, int64_t ttl_ms)
+s_print_csv (dump_t *self, bytes_t key, bytes_t value, bool is_marked, int64_t ttl_ms)
 {
     buf_t *row = &self->row;
     bool key_is_text = csv_is_text (key), value_is_text = csv_is_text (value);
@@ -88,8 +91,8 @@ s_print_csv (dump_t *self, bytes_t key, bytes_t value, int64_t ttl_ms)
     else if (key_is_text)
         csv_write_cell (row, key);
     text_printf (row, ",");
-    if (value_is_text)
-        csv_write_cell (row, value);
+    if (value_is_text || is_marked)
+        csv_write_cell (row, is_marked ? bytes_str (INPUT_STRING_MARK) : value);
     text_printf (row, ",");
     if (ttl_ms >= 0)
         text_printf (row, "%" PRId64, ttl_ms ? ttl_ms : 1);
@@ -120,19 +123,50 @@ s_print_resp (dump_t *self, const copy_entry_t *entry)
 }
 
 static bool
+s_print_string_as_resp (dump_t *self, bytes_t key, bytes_t value, bool is_old_hash, int64_t ttl_ms)
+{
+    buf_t elements = BUF_INIT;
+    if (is_old_hash)
+        old_hash_to_elements (value, &elements);
+    if (elements.failed)
+        s_fail (self, ZGRID_NOMEM, nullptr);
+    bool good = !elements.failed
+                && s_print_resp (self, &(copy_entry_t) { .key = key,
+                                                         .value = is_old_hash ? buf_bytes (&elements) : value,
+                                                         .type = is_old_hash ? COPY_HASH : COPY_STRING,
+                                                         .present = true,
+                                                         .expires_at = copy_expiry (ttl_ms, self->read_at) });
+    buf_clear (&elements);
+    return good;
+}
+
+//  Only the server knows whether a value that looks like an old hash still counts as one. Returns ZGRID_OK
+//  if it does, and ZGRID_WRONGTYPE if it is a string.
+static int
+s_ask_if_hash (const dump_t *self, zgrid_bytes_t key)
+{
+    return zgrid_client_command (self->tool->client, self->tool->map, key, &(zgrid_bytes_t) { "HLEN", 4 }, 1,
+                                 nullptr, nullptr);
+}
+
+static bool
 s_print (dump_t *self, zgrid_bytes_t key, const zgrid_entry_t *entry)
 {
+    bytes_t name = bytes_of (key.data, key.size), value = bytes_of (entry->value.data, entry->value.size);
+    bool looks_like_hash = old_hash_matches (value);
+    int status = looks_like_hash ? s_ask_if_hash (self, key) : ZGRID_WRONGTYPE;
+    bool is_old_hash = status == ZGRID_OK, is_marked = looks_like_hash && !is_old_hash;
+    if (!is_old_hash && status != ZGRID_WRONGTYPE && status != ZGRID_NOT_IN_AP_MODE) {
+        s_fail (self, status, nullptr);
+        return true;
+    }
     if (s_options.format == FORMAT_RESP)
-        return s_print_resp (self,
-                             &(copy_entry_t) { .key = bytes_of (key.data, key.size),
-                                               .value = bytes_of (entry->value.data, entry->value.size),
-                                               .present = true,
-                                               .expires_at = copy_expiry (entry->ttl_ms, self->read_at) });
+        return s_print_string_as_resp (self, name, value, is_old_hash, entry->ttl_ms);
     if (s_options.format == FORMAT_CSV)
-        return s_print_csv (self, bytes_of (key.data, key.size),
-                            bytes_of (entry->value.data, entry->value.size), entry->ttl_ms);
+        return s_print_csv (self, name, value, is_marked, entry->ttl_ms);
     json_auto_t *object = json_object ();
     bool good = object && json_set_bytes (object, "key", key)
+                && (!is_marked || json_object_set_new (object, "type", json_string (INPUT_STRING_MARK)) == 0)
                 && json_set_bytes (object, "value", entry->value)
                 && (entry->ttl_ms < 0
                     || json_object_set_new (object, "ttl_ms", json_integer (entry->ttl_ms)) == 0);

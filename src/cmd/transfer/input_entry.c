@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/text/json.h"
+#include "data/old_formats/old_hash.h"
 
 const char *
 input_entry_error (const char *format, ...)
@@ -42,6 +43,18 @@ input_entry_decode (const char *name, bytes_t base64, zgrid_bytes_t *bytes, void
     *own = decoded.data;
     *bytes = (zgrid_bytes_t) { decoded.size ? (const char *) decoded.data : "", decoded.size };
     return valid ? NULL : input_entry_error ("%s64 is not valid base64", name);
+}
+
+const char *
+input_entry_convert_old_hash (input_entry_t *self)
+{
+    bytes_t value = bytes_of (self->value.data, self->value.size);
+    if (!old_hash_matches (value))
+        return nullptr;
+    old_hash_to_elements (value, &self->elements);
+    self->type = COPY_HASH;
+    self->value = (zgrid_bytes_t) { self->elements.data, self->elements.size };
+    return self->elements.failed ? "out of memory" : nullptr;
 }
 
 void

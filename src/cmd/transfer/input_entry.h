@@ -17,6 +17,10 @@ typedef enum {
 #define INPUT_UNKNOWN_ENCODING                                                                               \
     "unknown character encoding; save the file as UTF-8, or name its encoding, as in --encoding windows-1252"
 
+//  Marks a string that only looks like an old hash. It is the field `type` in JSON, and in CSV the cell
+//  `value` beside `value64`.
+#define INPUT_STRING_MARK "string"
+
 typedef struct {
     zgrid_bytes_t key, value;
     uint64_t ttl_ms; // 0 if there is none
@@ -72,6 +76,11 @@ const char *
 //  Decodes the field `name`64 into new memory. Returns NULL or an error.
 const char *
     input_entry_decode (const char *name, bytes_t base64, zgrid_bytes_t *bytes, void **own);
+
+//  Older dumps hold some hashes as strings (data/old_formats/old_hash.h). Call this for a value from a dump
+//  unless it is marked with INPUT_STRING_MARK. Returns NULL or an error.
+const char *
+    input_entry_convert_old_hash (input_entry_t *self);
 
 void
     input_entry_clear (input_entry_t *self);

@@ -132,10 +132,14 @@ s_read_fields (input_entry_t *self, const table_options_t *options, bytes_t line
     }
     json_t *ttl = json_object_get (self->json, "ttl_ms");
     bool is_collection = !value && json_object_get (self->json, "elements");
-    size_t fields = 1u + !is_collection + (ttl != NULL);
+    const char *type = json_string_value (json_object_get (self->json, "type"));
+    bool is_marked = !is_collection && type && strcmp (type, INPUT_STRING_MARK) == 0;
+    size_t fields = 1u + !is_collection + (ttl != NULL) + is_marked;
     error = is_collection ? input_entry_read_collection (self, &fields)
             : value       ? s_read_field (self, line, value, &self->value)
                     : s_read_standard_field (self, line, "value", "value64", &self->value, &self->own_value);
+    if (!error && !is_collection && !is_marked)
+        error = input_entry_convert_old_hash (self);
     if (!error && ttl)
         error = self->more ? "ttl_ms belongs on the last line of a collection"
                            : input_entry_set_ttl (self, s_field_text (self->json, line, ttl));

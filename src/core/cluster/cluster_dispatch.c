@@ -74,6 +74,7 @@ static cluster_handler_fn *const s_handlers[PEER_LIMIT] = {
     [PEER_LINGER] = coordinator_on_request,
     [PEER_STAY] = diverged_members_on_message,
     [PEER_EXTEND] = coordinator_on_request,
+    [PEER_SWEPT] = swept_partitions_on_report,
     [PEER_CLAIM] = coordinator_on_request,
     [PEER_LOADING] = recovery_on_loading,
     [PEER_RELOADING] = recovery_on_reloading,
@@ -157,10 +158,12 @@ cluster_submit (cluster_t *self, peer_type_t what, const request_msg_t *request,
     }
     peer_message_t message = { what, .request = *request };
     message.request.adopted = self->adopted;
-    if (consensus_coordinates (self))
-        coordinator_on_request (self, self->id, &message);
-    else
+    if (!consensus_coordinates (self))
         admin_post (self, &message);
+    else if (what == PEER_SWEPT)
+        swept_partitions_on_report (self, self->id, &message);
+    else
+        coordinator_on_request (self, self->id, &message);
 }
 
 void

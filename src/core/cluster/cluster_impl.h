@@ -361,6 +361,7 @@ typedef struct {
     uint8_t *lost;   // By partition: 1: has no live copy, and that was reported
     uint32_t deferred_rebuilds[REBUILD_WAIT_LIMIT]; // Partitions, as of the last decision
     node_id_t *former; // By partition: the member with a folder whose copy is missing; 0: none is known
+    struct swept_partition *swept; // By partition, once a primary has reported a sweep; otherwise NULL
     joiner_t *joiners;
     uint32_t joiners_count;
     blocked_t blocked[CLUSTER_BLOCKED_MAX];
@@ -915,6 +916,13 @@ void
     coordinator_voters (draft_t *draft);
 void
     coordinator_events (cluster_t *self, const view_t *before, const view_t *after);
+
+//  swept_partitions.c
+bool
+    swept_partitions_on_report (cluster_t *self, node_id_t from, const peer_message_t *message);
+//  Ends the sweep for old hashes if it is complete. Call it after the draft's epochs are final.
+void
+    swept_partitions_decide (draft_t *draft);
 
 //  ------------------------------------------------------------------------------------------------
 //  admin.c

@@ -10,12 +10,10 @@
 
 #include "base/buf.h"
 #include "base/hash_table.h"
-#include "released_features.h"
 
 #define EVENT_HEARTBEAT_CHANNEL "zgrid.alive."
 #define EVENT_HEARTBEAT_TRACKING_CHANNEL "zgrid.beats." // The same for KEY_EVENT_TRACKING_CHANNEL
 #define EVENT_HEARTBEAT_MS 250
-#define EVENT_HEARTBEAT_LEVEL FEATURE_EVENT_HEARTBEATS
 #define EVENT_HEARTBEAT_SOURCES_MAX 65536 // Pairs of member and map that a monitor remembers
 
 typedef struct {

@@ -11,38 +11,25 @@
 typedef enum {
     REFUSAL_NONE = 0, // The status says all that code needs to know
 #define REFUSAL(name, number, ...) REFUSAL_##name = number,
-#define OLDER_REFUSAL(...)
 #include "refusal.def"
 #undef REFUSAL
-#undef OLDER_REFUSAL
-    REFUSAL_SENT_MAX = UINT8_MAX,
-#define REFUSAL(...)
-#define OLDER_REFUSAL(name, ...) REFUSAL_##name,
-#include "refusal.def"
-#undef REFUSAL
-#undef OLDER_REFUSAL
+    REFUSAL_SENT_MAX = UINT8_MAX
 } refusal_t;
 
 //  Every reason belongs to one status. Returns OK for REFUSAL_NONE and for unknown numbers.
 static inline unsigned
 refusal_status (refusal_t self)
 {
-#define OLDER_REFUSAL(name, status, text) self == REFUSAL_##name ? ZGRID_##status:
-#define REFUSAL(name, number, status, text, meaning) OLDER_REFUSAL (name, status, text)
+#define REFUSAL(name, number, status, text, meaning) self == REFUSAL_##name ? ZGRID_##status:
     return
 #include "refusal.def"
         ZGRID_OK;
 #undef REFUSAL
-#undef OLDER_REFUSAL
 }
 
 //  The text of a reason whose text does not vary.
 const char *
 refusal_text (refusal_t self);
-
-//  Finds the reason in the text of a member that sends none.
-refusal_t
-refusal_from_text (unsigned status, bytes_t text);
 
 //  The reason of a reply, given its decoded meta.
 refusal_t

@@ -14,7 +14,6 @@
 #define TOPIC_NAME_MAX 4096                 // Bytes
 #define TOPIC_SHORT_NAME_MAX 255            // For native subscribers
 #define TOPIC_SIZE_MAX (TOPIC_NAME_MAX + 2) // Bytes of the whole topic
-#define TOPIC_TOO_EARLY "channel names of more than 255 bytes need format level 5; run `zgrid upgrade finish`"
 
 //  The channels of key events are these prefixes, followed by the name of a map.
 #define KEY_EVENT_CHANNEL "zgrid.events."

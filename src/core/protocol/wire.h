@@ -12,7 +12,6 @@
 #include "base/buf.h"
 #include "base/msgpack_reader.h"
 #include "op_trait.h"
-#include "released_features.h"
 #include "right.h"
 
 #define WIRE_SIGNATURE "ZG\1"
@@ -162,7 +161,6 @@ typedef struct {
 #define WIRE_TTL_MAX (UINT64_C (100) * 366 * 24 * 3600 * 1000) // 100 years, without the option `far`
 #define WIRE_WAIT_MAX 2000                                     // Milliseconds that a WAIT is parked at most
 #define WIRE_TAKE_MAX 1000 // Elements of one blocking pop
-#define WIRE_FAR_LEVEL FEATURE_FAR_EXPIRY
 //  The longest `wait` of a WAIT with the option `ticket` or `plain`, which only gateways send.
 #define WIRE_GATEWAY_WAIT_MAX 60000
 
@@ -192,7 +190,6 @@ typedef struct {
     uint64_t fence, offset, far, result, cause, after, delay, attempts, ticket, asof, owner, stored, sent;
     uint64_t instance, step;
     value_t session;
-    bool must_delay; // For encoding: `must` names delay, so that only release 0.4 and later accept the record
 } options_t;
 
 static inline uint64_t

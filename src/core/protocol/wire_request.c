@@ -634,10 +634,10 @@ s_encode_one (msgpack_packer *packer, buf_t *out, const options_t *options, cons
         case NUMBER:
             wire_pack_value (packer, out, options->initial);
             break;
-        case LIST: // `must` names the newest option that an older server would ignore with a wrong result
-            msgpack_pack_array (packer, options->must_delay || options->given & OPT_newttl ? 1 : 0);
-            if (options->must_delay || options->given & OPT_newttl)
-                wire_pack_str (packer, options->must_delay ? "delay" : "newttl");
+        case LIST: // Of `must`: a server that ignored newttl would give a wrong result
+            msgpack_pack_array (packer, options->given & OPT_newttl ? 1 : 0);
+            if (options->given & OPT_newttl)
+                wire_pack_str (packer, "newttl");
             break;
     }
 }

@@ -30,6 +30,12 @@ table_limits_report (const struct storage *storage, stats_t *stats);
 uint64_t
 kept_lapses_tick (struct storage *storage, uint64_t now);
 
+//  hash_sweep.c: converts old hashes if the view asks for it. Returns the milliseconds until the next call.
+uint64_t
+hash_sweep_tick (struct storage *storage, uint64_t now);
+void
+hash_sweep_close (struct storage *storage);
+
 struct housekeeping {
     memory_release_t release;
     store_cursor_t look;    // Searches for large entries
@@ -42,6 +48,8 @@ struct housekeeping {
     size_t rest_used, rest_reserved; // At the last round of compaction that moved nothing; else 0
     uint64_t working_bytes; // What it has reported with budgets_add_working
     table_limits_t table_limits;
+    struct partition_sweep *sweeps; // By local partition during a sweep for old hashes; otherwise NULL
+    uint32_t next_sweep;            // Partitions take turns
     uint64_t lapses_at; // When kept_lapses_tick last ran, or 0 if it found no records
     uint64_t kept_count_at; // When holder_report.c may count the kept entries again
     uint64_t intent_monitor_at; // When intent_monitor.c looks at the intents again

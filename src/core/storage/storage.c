@@ -211,6 +211,7 @@ storage_destroy (storage_t **self_p)
     if (self->pool.reclaim)
         reclaim_set_readers (self->pool.reclaim, false);
     queue_tracker_close (self);
+    hash_sweep_close (self);
     replication_close (self);
     s_clear_collections (self);
     archive_end (self);

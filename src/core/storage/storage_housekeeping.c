@@ -301,6 +301,7 @@ storage_tick (storage_t *self, uint64_t now)
         consumer_attempts_tick (self, storage_execute_own, now);
         self->companions->due.tidy_at = now + sooner (wait, S_TICK_MS);
     }
+    wait = sooner (wait, hash_sweep_tick (self, now));
     bool had_work = self->companions->due.garbage.size || self->companions->due.leases.size;
     return s_sweep_companions (self, now) || had_work ? 1 : wait;
 }

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "base/text/utf8.h"
 #include "data/collections/collection.h"
-#include "data/collections/small_hash.h"
+#include "data/collections/unswept_hash.h"
 #include "storage/companions/draft.h"
 #include "storage/limits/metadata_memory.h"
 #include "storage/limits/footprint.h"
@@ -376,13 +376,7 @@ s_length (const entry_t *entry, collection_type_t type)
     bytes_t value = entry_value (entry);
     if (entry_is_collection (entry))
         return collection_count (value);
-    if (type == COLLECTION_NONE)
-        return value.size;
-    uint64_t fields = 0;
-    small_hash_field_t field;
-    for (size_t at = 0; small_hash_next (value, &at, &field);)
-        fields++;
-    return fields;
+    return type == COLLECTION_NONE ? value.size : unswept_hash_length (value);
 }
 
 void
@@ -414,7 +408,7 @@ s_big (storage_t *self, stats_table_t *table, uint64_t now)
         key->bytes = draft_measure_size (self, &self->partitions[key->partition], map_name (map), entry);
         if (self->partitions[key->partition].role != ROLE_PRIMARY)
             continue;
-        collection_type_t type = collection_type_of (entry_value (entry), entry_is_collection (entry));
+        collection_type_t type = storage_entry_type (self, entry);
         uint64_t deadline = entry_deadline (entry);
         cell_t cells[STATS_TABLE_COLUMNS_MAX] = {
             [CELL_big_map] = { .bytes = map_name (map) },

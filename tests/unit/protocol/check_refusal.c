@@ -8,10 +8,8 @@ TEST_CASE ("refusal", .timeout = TEST_TIMEOUT);
 
 static const refusal_t s_sent[] = {
 #define REFUSAL(name, ...) REFUSAL_##name,
-#define OLDER_REFUSAL(...)
 #include "protocol/refusal.def"
 #undef REFUSAL
-#undef OLDER_REFUSAL
 };
 
 static refusal_t

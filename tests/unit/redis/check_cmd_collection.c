@@ -1,11 +1,11 @@
 //  check_cmd_collection: collections through the gateway: reply types, commands on several keys, and the
-//  conversion of small hashes.
+//  conversion of old hashes.
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 #include <zgrid_error.h>
 
 #include "data/collections/collection.h"
-#include "data/collections/small_hash.h"
+#include "data/old_formats/old_hash.h"
 #include "lib/redis_rig.h"
 #include "lib/test.h"
 #include "redis/connection/multi.h"
@@ -109,7 +109,7 @@ TEST (renamed_and_copied_collections_are_independent)
     REDIS_PLAY (&s_rig, lines);
 }
 
-TEST (a_small_hash_is_converted_by_its_first_write)
+TEST (an_unswept_hash_is_converted_by_its_first_write)
 {
     static const redis_line_t lines[] = {
         { "PEXPIRE h 9000", ":1" },     { "TYPE h", "+hash" },
@@ -118,18 +118,17 @@ TEST (a_small_hash_is_converted_by_its_first_write)
         { "APPEND h x", S_WRONG_TYPE }, { "PTTL h", ":9000" },
     };
     const bytes_t key = bytes_str ("h");
-    buf_t hash = BUF_INIT, body = BUF_INIT, out = BUF_INIT;
-    buf_add (&hash, SMALL_HASH_MARK, SMALL_HASH_MARK_SIZE);
-    small_hash_add (&hash, bytes_str ("a"), bytes_str ("1"));
-    small_hash_add (&hash, bytes_str ("b"), bytes_str ("2"));
-    const value_t value = value_bytes (buf_bytes (&hash));
+    static const char hash[] = OLD_HASH_PREFIX "\1\0\0\0\1\0\0\0a1\1\0\0\0\1\0\0\0b2";
+    static const view_format_t format = { VIEW_LEVEL_OLDEST, .has_old_hashes = true };
+    const value_t value = value_bytes (bytes_of (hash, sizeof hash - 1));
+    buf_t body = BUF_INIT, out = BUF_INIT;
+    s_rig.storage->sandbox.format = &format; // The rig's storage has no view
     wire_begin (&body);
     wire_request (&body, 1, OP_PUT, bytes_str (s_rig.config.map), &key, &value, NULL);
     request_batch_t batch = { .moment = s_rig.moment };
     ck_assert (wire_open (buf_bytes (&body), &batch.reader));
     storage_batch (s_rig.storage, &batch, &out, SIZE_MAX);
     REDIS_PLAY (&s_rig, lines);
-    buf_clear (&hash);
     buf_clear (&body);
     buf_clear (&out);
 }

@@ -154,12 +154,14 @@ s_receive (void *arg, const char *command, copy_reply_t *reply)
     self->received += words.bytes.size;
     *reply = (copy_reply_t) { .status = ZGRID_OK, .integer = -1 }; // s_visit_page sets the TTL
     if (strcmp (command, "TYPE") == 0)
-        reply->value = bytes_str (collection_type_name (collection_type_of (head->value, true)));
+        reply->value = bytes_str (collection_type_name (collection_type_of (head->value)));
     if (strcmp (command, "TYPE") == 0 || strcmp (command, "PTTL") == 0)
         return true;
     collection_op_t op = { .pages = &self->pages,
                            .key = head->key,
-                           .stored = { true, true, { .data = head->value.data, .size = head->value.size } },
+                           .stored = { .exists = true,
+                                       .is_collection = true,
+                                       .value = { .data = head->value.data, .size = head->value.size } },
                            .wall = self->wall,
                            .reply = &self->reply,
                            .reply_max = UINT32_MAX };

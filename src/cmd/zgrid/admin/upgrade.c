@@ -80,6 +80,8 @@ s_print (json_t *tree)
               "cannot be undone)");
     else if (level < known)
         puts ("upgrade the members that do not support a newer level, one at a time");
+    else if (cluster_number (tree, "converting"))
+        puts ("the members are converting data in an old format; this needs every partition to be available");
     else
         puts ("nothing to do");
 }
@@ -158,8 +160,12 @@ s_finish (tool_t *self)
         //  Every member is upgraded, so a refusal only means that the coordinator does not know that yet.
         zgrid_entry_t reply;
         int status = cluster_order (self, words, 2, &reply);
-        if (status == ZGRID_OK)
-            return s_print_done (self, &reply);
+        if (status == ZGRID_OK) {
+            code = s_print_done (self, &reply);
+            (void) fflush (stdout);
+            cluster_await_conversion (self);
+            return code;
+        }
         if (status != ZGRID_MISMATCH || late)
             return cluster_refused (self, status, &reply);
     }

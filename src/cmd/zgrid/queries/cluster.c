@@ -5,8 +5,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "cluster/view/map_settings_text.h"
+#include "cmd/zgrid/terminal/progress.h"
 #include "protocol/slot.h"
 
 #define TRIES 3 // A member can restart again between two requests
@@ -206,4 +208,36 @@ cluster_partition_keys (uint32_t partitions)
         found++;
     }
     return keys;
+}
+
+bool
+cluster_has_old_hashes (json_t *tree)
+{
+    const view_t view = { .level = (uint8_t) cluster_number (tree, "level"),
+                          .hash_sweep = (uint64_t) cluster_number (tree, "converting") };
+    return view_format (&view).has_old_hashes;
+}
+
+void
+cluster_await_conversion (tool_t *self)
+{
+    constexpr double quiet_seconds = 2;
+    constexpr double wait_seconds = 60;
+    double began = progress_now ();
+    for (bool is_announced = false;; nanosleep (&(struct timespec) { .tv_nsec = 50000000 }, nullptr)) {
+        int status;
+        json_auto_t *tree = cluster_fetch_current (self->client, self->map, &status);
+        double waited = progress_now () - began;
+        if (!tree || !cluster_has_old_hashes (tree))
+            return;
+        if (waited >= wait_seconds) {
+            tool_warn (self,
+                       "the conversion continues in the background; `zgrid upgrade` shows when it is done");
+            return;
+        }
+        if (!is_announced && waited >= quiet_seconds) {
+            terminal_printf (stderr, "zgrid: waiting for the members to convert data in an old format\n");
+            is_announced = true;
+        }
+    }
 }

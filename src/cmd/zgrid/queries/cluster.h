@@ -88,6 +88,15 @@ cluster_text_at (json_t *array, size_t index);
 const char *
     upgrade_release (json_t *member);
 
+//  True if strings in the encoding of data/old_formats/old_hash.h still count as hashes in that cluster.
+bool
+cluster_has_old_hashes (json_t *tree);
+
+//  Waits until the cluster has converted its old data after an upgrade or a restore. If that takes too long,
+//  it says so and returns, because the cluster is fully usable meanwhile.
+void
+cluster_await_conversion (tool_t *self);
+
 //  Shows the progress of migrations until the process is ended (moves.c).
 int
     moves_watch (tool_t *self, uint64_t wait_ms);

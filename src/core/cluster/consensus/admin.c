@@ -546,14 +546,15 @@ s_upgrade (draft_t *draft, order_t *request)
     else if ((level = about_level (self, view, request->text)) <= view->level)
         request->status = ZGRID_MISMATCH;
     else {
-        view->level = level;
+        view_raise_level (view, level);
         draft->changed = true;
         snprintf (request->text, sizeof request->text, "the cluster now uses format level %u", level);
     }
 }
 
 //  For `zgrid restore`. "begin ID" keeps clients out; "empty EPOCH" lets all partitions begin anew, once,
-//  above the epochs of the backup; "end" lets clients in. "abort" does the same, unless something may have
+//  above the epochs of the backup; "end" lets clients in, and "end current" adds that the backup had no
+//  old hashes. "abort" does the same, unless something may have
 //  been stored, which must be removed first. The answer "begun" or "remove" tells that partitions have begun
 //  anew.
 static uint64_t
@@ -588,21 +589,36 @@ s_restoring (draft_t *draft, order_t *request, bytes_t verb, uint64_t number)
     return view->restoring;
 }
 
+//  The restore has replaced all data, so only the backup decides whether there are old hashes.
+static void
+s_note_restored_format (view_t *view, bool is_current)
+{
+    if (!(view->restoring & VIEW_EMPTIED) || !(view->restoring & ~(VIEW_EMPTIED | VIEW_AWAITS_RESTORE)))
+        return;
+    view->hash_sweep = 0;
+    if (!is_current)
+        view_begin_hash_sweep (view);
+}
+
 static void
 s_restore (draft_t *draft, order_t *request, const bytes_t *words, size_t count)
 {
     uint64_t number = 0;
     bool begins = bytes_is (words[1], "begin"), numbered = begins || bytes_is (words[1], "empty");
+    bool ends = bytes_is (words[1], "end"), is_current = ends && count == 3 && bytes_is (words[2], "current");
     if (numbered ? count != 3 || !s_rate (words[2], &number)
                        || (begins && (number < 2 || number & (VIEW_EMPTIED | VIEW_AWAITS_RESTORE)))
-                 : count != 2 || !(bytes_is (words[1], "abort") || bytes_is (words[1], "end")))
-        s_refuse (request, ZGRID_MALFORMED,
-                  "expected restore begin EVEN_ID, restore empty EPOCH, restore abort or restore end");
+                 : count != 2U + is_current || !(ends || bytes_is (words[1], "abort")))
+        s_refuse (
+            request, ZGRID_MALFORMED,
+            "expected restore begin EVEN_ID, restore empty EPOCH, restore abort or restore end [current]");
     else {
         bool had_protected = map_admin_has_protected (draft->view);
         uint64_t restoring = s_restoring (draft, request, words[1], number);
         draft->changed |= restoring != draft->view->restoring
                           || had_protected != map_admin_has_protected (draft->view);
+        if (ends)
+            s_note_restored_format (draft->view, is_current);
         draft->view->restoring = restoring;
     }
 }

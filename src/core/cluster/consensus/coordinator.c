@@ -24,6 +24,7 @@ coordinator_free (cluster_t *self)
     edition_drop (&coord->restart_view);
     mem_free (coord->former);
     mem_free (coord->asks);
+    mem_free (coord->swept);
     mem_free (coord->joiners);
 }
 
@@ -376,6 +377,7 @@ s_decide (cluster_t *self)
     coordinator_copies (&draft);
     coordinator_voters (&draft);
     standby_review (&draft);
+    swept_partitions_decide (&draft);
     draft.changed |= numbering_upgrade (draft.view);
     if (draft.changed)
         coordinator_total (&draft);

@@ -4,7 +4,6 @@
 #ifndef MAP_SETTINGS_TEXT_H_INCLUDED
 #define MAP_SETTINGS_TEXT_H_INCLUDED
 
-#include "protocol/released_features.h"
 #include "view.h"
 
 typedef enum {
@@ -14,7 +13,6 @@ typedef enum {
 
 //  The switch of CLIENT TRACKING, which gateways turn on with the words "tracking" "on".
 #define MAP_TRACKING_NAME "tracking"
-#define MAP_TRACKING_LEVEL FEATURE_TRACKING_SWITCH
 
 enum {
 #define MAP_SETTINGS_FOR_OPERATORS

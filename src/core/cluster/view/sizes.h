@@ -10,9 +10,7 @@
 
 #include "base/buf.h"
 #include "base/msgpack_reader.h"
-#include "protocol/released_features.h"
 
-#define SIZES_LEVEL FEATURE_SIZE_REPORTS
 #define SIZES_TOLERANCE 16 // A missing replica may take a member beyond its limit by this fraction of it
 #define SIZES_MAX (UINT64_C (1) << 48) // Larger figures are capped, so that sums cannot overflow
 

@@ -3,6 +3,7 @@
 #include "view.h"
 
 #include "base/mem.h"
+#include "protocol/feature.h"
 
 view_t *
 view_new (uint32_t partitions)
@@ -283,4 +284,26 @@ view_remove_map (view_t *self, bytes_t name)
         return;
     self->maps_count--;
     memmove (self->maps + place, self->maps + place + 1, (self->maps_count - place) * sizeof *self->maps);
+}
+
+view_format_t
+view_format (const view_t *self)
+{
+    return (view_format_t) { self->level, self->level < FEATURE_HASH_SWEEP || self->hash_sweep };
+}
+
+void
+view_raise_level (view_t *self, uint8_t level)
+{
+    bool has_old_hashes = view_format (self).has_old_hashes;
+    self->level = level;
+    if (has_old_hashes)
+        view_begin_hash_sweep (self);
+}
+
+void
+view_begin_hash_sweep (view_t *self)
+{
+    if (self->level >= FEATURE_HASH_SWEEP)
+        self->hash_sweep = self->version + 1;
 }

@@ -7,7 +7,6 @@
 #include "base/buf.h"
 #include "base/hash.h"
 #include "base/msgpack_reader.h"
-#include "protocol/released_features.h"
 #include "forks.h"
 #include "jumps.h"
 #include "numbering.h"
@@ -20,8 +19,6 @@ typedef uint64_t node_id_t;
 //  The format level of a cluster determines the fields that its nodes send each other (doc/dev/formats.md).
 #define VIEW_LEVEL 8 // The newest that this release supports
 #define VIEW_LEVEL_OLDEST (VIEW_LEVEL - 1) // That of the previous release, which is frozen
-
-#define VIEW_LEVEL_QUARANTINE FEATURE_QUARANTINE
 
 #define VIEW_MEMBERS_MAX 1024
 #define VIEW_VOTERS_MAX 5
@@ -273,7 +270,25 @@ typedef struct view {
     uint64_t former_lease;  // A longer lease that some member may still hold, or 0
     uint64_t lease_version; // The version that replaced it
     numbering_t numbering;
+    uint64_t hash_sweep; // Identifies the sweep for old hashes that is running (storage/hash_sweep.c), or 0
 } view_t;
+
+//  What requests need to know about a cluster's format, even where they run without a view.
+typedef struct {
+    uint8_t level;
+    bool has_old_hashes; // Some strings count as hashes (data/collections/unswept_hash.h)
+} view_format_t;
+
+view_format_t
+    view_format (const view_t *self);
+
+//  Raises the format level, and starts any conversion of the data that the new level requires.
+void
+    view_raise_level (view_t *self, uint8_t level);
+
+//  Starts a sweep for old hashes, if the level has that. Otherwise it follows when the level rises.
+void
+    view_begin_hash_sweep (view_t *self);
 
 //  The memory.policy in force, or MAP_POLICY_NODE if this member's own applies. Accepts NULL. An only member
 //  does not wait for a new view, so a reload changes its limits and its policy at the same moment.

@@ -4,22 +4,18 @@
 
 #include "base/hash.h"
 #include "protocol/companion_name.h"
-#include "data/locks/lock.h"
 #include "snapshot_chunk.h"
 #include "cluster/view/numbering.h"
 #include "protocol/wire.h"
-#include "data/collections/job_list.h"
 
 #define S_MANIFEST ((journal_kind_t) 16)
-#define S_FIELDS 5     // Of the manifest
-#define S_ROW_FIELDS 4 // Of a file in it
-//  Only the manifest has a version above 1, and only if older releases would misread the backup: they would
-//  take one map for the whole cluster, or collections for strings.
-#define S_VERSION_WHOLE 1
-#define S_VERSION_ONE_MAP 2
-#define S_VERSION_COLLECTIONS 3
-#define S_VERSION_LEVEL_4 4
-#define S_VERSION_LEVEL_5 5
+#define S_FIELDS 5       // Of the manifest, before the name of the map
+#define S_ROW_FIELDS 4   // Of a file in it, before the number of hidden entries
+#define S_VERSION_PART 1 // Of the file of a partition
+//  The first version of the manifest with each property
+#define S_VERSION_NAMES_MAP 2
+#define S_VERSION_COUNTS_HIDDEN 3
+#define S_VERSION_NO_OLD_HASHES 6
 
 //  All formats have the same head, but versions of their own.
 static journal_state_t
@@ -47,27 +43,23 @@ archive_row (const archive_manifest_t *self, uint32_t at)
 static void
 s_add_tree (const archive_manifest_t *self, buf_t *out)
 {
-    bool counts_hidden = self->has_collections || self->needs_level_5; // As in all versions from 3 on
-    bool names_map = self->map.size || counts_hidden;
-    wire_add_array (out, S_FIELDS + names_map + (self->barrier > 0));
+    wire_add_array (out, S_FIELDS + 1 + (self->barrier > 0));
     wire_add_uint (out, self->partitions);
     wire_add_uint (out, self->epoch);
     wire_add_bytes (out, self->release);
     wire_add_array (out, archive_rows (self));
     for (uint32_t at = 0; at < archive_rows (self); at++) {
         archive_row_t row = archive_row (self, at);
-        wire_add_array (out, S_ROW_FIELDS + counts_hidden);
+        wire_add_array (out, S_ROW_FIELDS + 1);
         wire_add_uint (out, row.partition);
         wire_add_uint (out, row.size);
         wire_add_uint (out, row.entries);
         wire_add_uint (out, row.sum);
-        if (counts_hidden)
-            wire_add_uint (out, row.hidden);
+        wire_add_uint (out, row.hidden);
     }
     wire_add_array (out, self->orders_count);
     buf_add (out, self->orders.data, self->orders.size);
-    if (names_map)
-        wire_add_bytes (out, self->map);
+    wire_add_bytes (out, self->map);
     if (self->barrier)
         wire_add_uint (out, self->barrier);
 }
@@ -79,11 +71,7 @@ archive_manifest_encode (const archive_manifest_t *self, buf_t *out)
     uint64_t size = 0;
     journal_head_t named = self->head;
     named.kind = S_MANIFEST;
-    named.version = self->needs_level_5     ? S_VERSION_LEVEL_5
-                    : self->needs_level_4   ? S_VERSION_LEVEL_4
-                    : self->has_collections ? S_VERSION_COLLECTIONS
-                    : self->map.size        ? S_VERSION_ONE_MAP
-                                            : S_VERSION_WHOLE;
+    named.version = self->has_old_hashes ? S_VERSION_NO_OLD_HASHES - 1 : ARCHIVE_VERSION;
     journal_head_encode (&named, head);
     buf_add (out, head, sizeof head);
     size_t begin = out->size;
@@ -109,13 +97,13 @@ s_skip (mp_reader_t *reader, uint32_t count)
 }
 
 static bool
-s_read_row (mp_reader_t *reader, bool has_collections, archive_row_t *row)
+s_read_row (mp_reader_t *reader, bool counts_hidden, archive_row_t *row)
 {
-    uint32_t fields, known = S_ROW_FIELDS + has_collections;
+    uint32_t fields, known = S_ROW_FIELDS + counts_hidden;
     uint64_t partition;
     if (!mp_array (reader, &fields) || fields < known || !mp_uint (reader, &partition)
         || partition > ARCHIVE_AP || !mp_uint (reader, &row->size) || !mp_uint (reader, &row->entries)
-        || !mp_uint (reader, &row->sum) || (has_collections && !mp_uint (reader, &row->hidden)))
+        || !mp_uint (reader, &row->sum) || (counts_hidden && !mp_uint (reader, &row->hidden)))
         return false;
     row->partition = (uint32_t) partition;
     return s_skip (reader, fields - known);
@@ -132,12 +120,10 @@ s_read_tree (archive_manifest_t *self, bytes_t tree)
         || !mp_array (&reader, &rows) || partitions > UINT16_MAX)
         return false;
     self->partitions = (uint32_t) partitions;
-    self->has_collections = self->head.version >= S_VERSION_COLLECTIONS;
-    self->needs_level_4 = self->head.version >= S_VERSION_LEVEL_4;
-    self->needs_level_5 = self->head.version >= S_VERSION_LEVEL_5;
+    self->has_old_hashes = self->head.version < S_VERSION_NO_OLD_HASHES;
     while (rows--) {
         archive_row_t row = { .size = 0 };
-        if (!s_read_row (&reader, self->has_collections, &row))
+        if (!s_read_row (&reader, self->head.version >= S_VERSION_COUNTS_HIDDEN, &row))
             return false;
         buf_add (&self->rows, &row, sizeof row);
     }
@@ -147,7 +133,7 @@ s_read_tree (archive_manifest_t *self, bytes_t tree)
     if (!s_skip (&reader, self->orders_count))
         return false;
     buf_add (&self->orders, begin, (size_t) (reader.at - begin));
-    bool names_map = self->head.version >= S_VERSION_ONE_MAP;
+    bool names_map = self->head.version >= S_VERSION_NAMES_MAP;
     if (names_map && (fields == S_FIELDS || !mp_bytes (&reader, &self->map)))
         return false;
     mp_reader_t extra = reader;
@@ -216,7 +202,7 @@ archive_part_head (archive_part_t *self, const journal_head_t *like, uint8_t hea
 {
     journal_head_t named = *like;
     named.kind = JOURNAL_PART;
-    named.version = S_VERSION_WHOLE;
+    named.version = S_VERSION_PART;
     named.number = self->row.partition;
     journal_head_encode (&named, head);
     s_count (self, head, JOURNAL_HEAD, JOURNAL_HEAD);
@@ -282,12 +268,6 @@ s_count_entries (archive_part_t *self, bytes_t chunk)
             continue;
         self->row.entries++;
         self->row.hidden += is_companion (map.name);
-        self->has_collections = self->has_collections || entry.is_collection || is_companion (map.name);
-        bool is_lease = is_companion (map.name) && entry.key.size == LEASE_KEY_SIZE && entry.value.size;
-        unsigned lease_flags = is_lease ? *entry.value.data & (LEASE_HAS_ATTEMPTS | LEASE_IS_BATCH) : 0;
-        self->needs_level_4 |= lease_flags || (entry.is_collection && head_needs_level_4 (entry.value));
-        self->needs_level_5 |= lease_flags == LEASE_HAS_REASON
-                               || (entry.is_collection && head_list_flags (entry.value) & TREE_HAS_NOTES);
     }
 }
 
@@ -304,11 +284,8 @@ s_join (archive_part_t *self, const journal_record_t *record, bytes_t *what)
         *what = record->body;
     if (more || large->failed)
         return large->failed ? ARCHIVE_DAMAGED : ARCHIVE_END;
-    if (record->what == JOURNAL_STATE) {
-        self->needs_level_5 |= locks_encoded_count (*what) > LOCKS_LEVEL_4_NAMES
-                               || what->size > LOCKS_LEVEL_4_BYTES;
+    if (record->what == JOURNAL_STATE)
         return ARCHIVE_LOCKS;
-    }
     return s_count_entries (self, *what) ? ARCHIVE_ENTRIES : ARCHIVE_DAMAGED;
 }
 

@@ -7,7 +7,7 @@
 
 #include "data/journal_files/journal_block.h"
 
-#define ARCHIVE_VERSION 5            // Of the format; older ones are read, later ones refused
+#define ARCHIVE_VERSION 6            // Of the format; older ones are read, later ones refused
 #define ARCHIVE_AP 0xffff            // The partition of the file with maps in ap mode
 #define ARCHIVE_BLOCK_MAX (1u << 30) // Larger blocks are damage
 
@@ -30,9 +30,7 @@ typedef struct {
     uint32_t orders_count;
     bytes_t map;      // The only map in the backup; empty in a backup of the whole cluster
     uint64_t barrier; // The Unix time in milliseconds that all partitions are as of; 0 if they differ
-    bool has_collections;
-    bool needs_level_4; // Release 0.3 would misread some of them
-    bool needs_level_5; // A lock table is too large for release 0.4
+    bool has_old_hashes; // Strings in the encoding of data/old_formats/old_hash.h are hashes
 } archive_manifest_t;
 
 //  The entries that users see.
@@ -67,7 +65,6 @@ typedef struct {
     uint64_t number, moment; // Log entry and Unix time in milliseconds of the archive
     uint64_t epoch, bytes;   // Of the partition; bytes: estimated size
     bool begun, whole;
-    bool has_collections, needs_level_4, needs_level_5; // So far
     buf_t large;                         // Parts of what is continued in the next record
     bool joined;                         // They were returned as a whole
 } archive_part_t;

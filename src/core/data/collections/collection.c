@@ -6,7 +6,7 @@
 #include "effects.h"
 #include "data/tree/garbage.h"
 #include "owned_rows.h"
-#include "small_hash.h"
+#include "unswept_hash.h"
 #include "string_commands.h"
 
 #define S_FREED_AT_ONCE 8 // Nodes that a command frees itself
@@ -87,28 +87,6 @@ collection_takes_job (const collection_command_t *command)
     }
 }
 
-//  All other options of a scan have a value.
-static bool
-s_has_scan_flag (const bytes_t *args, uint32_t count, const char *flag)
-{
-    for (uint32_t at = 1; at < count; at += 2)
-        if (word_is (args[at], flag))
-            return true;
-    return false;
-}
-
-const char *
-collection_newer_form (collection_command_id_t command, const bytes_t *args, uint32_t count)
-{
-    if (command == COLLECTION_ZRANK || command == COLLECTION_ZREVRANK)
-        return count == 2 && word_is (args[1], "WITHSCORE") ? "WITHSCORE" : NULL;
-    if (command == COLLECTION_HSCAN)
-        return s_has_scan_flag (args, count, "NOVALUES") ? "NOVALUES" : NULL;
-    if (command == COLLECTION_ZSCAN)
-        return s_has_scan_flag (args, count, "NOSCORES") ? "NOSCORES" : NULL;
-    return command == COLLECTION_BITCOUNT && count == 1 ? "BITCOUNT without an end" : NULL;
-}
-
 static void
 s_read_pinned (collection_op_t *op, mp_reader_t *reader)
 {
@@ -160,12 +138,10 @@ collection_type_name (collection_type_t type)
 }
 
 collection_type_t
-collection_type_of (bytes_t value, bool is_collection)
+collection_type_of (bytes_t head)
 {
-    if (!is_collection)
-        return small_hash_is_one (value) ? COLLECTION_HASH : COLLECTION_NONE;
     //  A head with a damaged type must remain a collection, so that commands report the damage.
-    return head_type (value) == COLLECTION_NONE ? COLLECTION_HASH : head_type (value);
+    return head_type (head) == COLLECTION_NONE ? COLLECTION_HASH : head_type (head);
 }
 
 uint32_t
@@ -187,23 +163,6 @@ collection_count (bytes_t head)
 
 //  ------------------------------------------------------------------------------------------------
 //  Executing
-
-//  Converts a small hash of release 0.2. It is stored only if the command then changes it.
-static bool
-s_open_small_hash (collection_op_t *op)
-{
-    bytes_t value = bytes_of (op->stored.value.data, op->stored.value.size);
-    collection_type_t wanted = op->command->type;
-    small_hash_field_t field;
-    if (!op->stored.exists || op->stored.is_collection || !small_hash_is_one (value)
-        || (wanted != COLLECTION_HASH && wanted != COLLECTION_NONE))
-        return false;
-    pages_open (op->pages, op->key, NULL, COLLECTION_HASH);
-    for (size_t at = 0; op_is_sound (op) && small_hash_next (value, &at, &field);)
-        hash_put (op->pages, field.name, field.value);
-    op->pages->changed = false;
-    return true;
-}
 
 //  Every route to a collection passes here, even that of a script's sandbox, which has a copy of the head.
 //  Commands for other types fail anyway.
@@ -271,7 +230,10 @@ collection_execute (collection_op_t *op)
         op->effects->count = 0;
     }
     pages_close (op->pages);
-    op->is_converted = s_open_small_hash (op);
+    collection_type_t wanted = op->command->type;
+    op->is_converted = op->stored.is_unswept_hash && (wanted == COLLECTION_HASH || wanted == COLLECTION_NONE);
+    if (op->is_converted)
+        unswept_hash_open (op);
     s_run_command (op);
 }
 

@@ -11,15 +11,12 @@
 #include "data/tree/pages.h"
 #include "protocol/refusal.h"
 #include "protocol/wire.h"
-#include "protocol/released_features.h"
 
 //  The replies of XREADY: XREADGROUP would do nothing, have a result, or only record the consumer's attempt.
 typedef enum { XREADY_NOTHING, XREADY_RESULT, XREADY_ATTEMPT } xready_t;
 
-#define COLLECTION_LEVEL FEATURE_COLLECTIONS // The format level that introduced collections
 #define COLLECTION_REMOVALS_MAX 100000       // Elements that one command may remove one by one
 #define COLLECTION_WRONG_TYPE "Operation against a key holding the wrong kind of value"
-#define COLLECTION_GROUPS_TOO_EARLY "consumer groups need format level 4; run `zgrid upgrade finish`"
 #define COLLECTION_ONLY_HSCAN "NOVALUES option can only be used in HSCAN"
 #define COLLECTION_ONLY_ZSCAN "NOSCORES option can only be used in ZSCAN"
 
@@ -55,9 +52,6 @@ collection_find (bytes_t name);
 //  Finds the command of the value of a QUERY or UPDATE. NULL: it is malformed or unknown.
 const collection_command_t *
 collection_command_of (value_t words);
-//  Returns the name of the form that these arguments use if it needs FEATURE_NEWER_FORMS, or else NULL.
-const char *
-collection_newer_form (collection_command_id_t command, const bytes_t *args, uint32_t count);
 //  Its name for the TYPE command.
 const char *
 collection_type_name (collection_type_t type);
@@ -66,11 +60,12 @@ collection_type_name (collection_type_t type);
 typedef struct {
     bool exists, is_collection;
     page_view_t value;
+    bool is_unswept_hash; // The string counts as a hash (unswept_hash.h)
 } collection_key_t;
 
-//  The type that a stored value has for clients. A small hash of release 0.2 is a hash.
+//  The type that a collection has for clients.
 collection_type_t
-collection_type_of (bytes_t value, bool is_collection);
+collection_type_of (bytes_t head);
 //  The number of elements, given a head.
 uint32_t
 collection_count (bytes_t head);
@@ -105,7 +100,7 @@ struct collection_op {
     collection_inputs_t pinned; // Set by collection_decode; zeros unless the command is replayed
     bool omits_elements;        // The command runs only to find the nodes that it reads
     bool is_read_only;          // For XREADY: the partition would reject a write now
-    bool is_converted;          // `pages` is already open: a small hash, or see collection_continue
+    bool is_converted;          // `pages` is already open: an unswept hash, or see collection_continue
     uint64_t due, tag;          // For job_list.h. Popping one element of a list sets `tag`
     uint64_t version;           // For returning a job: the next version of its partition
     //  Results

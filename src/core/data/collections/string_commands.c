@@ -8,7 +8,6 @@
 #include "bitfield.h"
 #include "collection_impl.h"
 #include "hyperloglog.h"
-#include "small_hash.h"
 
 #define S_WORD_BITS 64
 #define S_FIRST_BIT 0x80U
@@ -40,7 +39,7 @@ s_merge_counter (collection_op_t *op, hyperloglog_t *counter, bytes_t value)
 static bool
 s_is_string (collection_op_t *op)
 {
-    return (!op->stored.is_collection && !small_hash_is_one (s_value (op))) || s_fail_wrong_type (op);
+    return (!op->stored.is_collection && !op->stored.is_unswept_hash) || s_fail_wrong_type (op);
 }
 
 static int64_t

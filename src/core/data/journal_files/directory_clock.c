@@ -5,8 +5,8 @@
 static uint64_t
 s_downtime (const directory_clock_t *self, uint64_t own_wall, uint64_t cluster_wall)
 {
-    //  Releases before 0.5 stored the machine's own time, and a single voter may itself be wrong. Either
-    //  clock may then be the one to compare with, and the shorter downtime expires nothing early.
+    //  Unless several voters have confirmed the stored time, either clock may be the one to compare it with.
+    //  The shorter downtime expires nothing early.
     bool uses_own = !self->trusts_cluster && own_wall >= self->last_write
                     && (own_wall < cluster_wall || cluster_wall < self->last_write);
     uint64_t wall = uses_own ? own_wall : cluster_wall;

@@ -16,7 +16,7 @@
 static inline uint16_t
 journal_version_of_level (unsigned level)
 {
-    return level >= 3 ? (uint16_t) (level + 1) : JOURNAL_VERSION_ALONE;
+    return (uint16_t) (level + 1);
 }
 
 typedef enum {

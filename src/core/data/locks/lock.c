@@ -11,10 +11,11 @@
 //  A clock beyond the year 2112 is wrong. It is ignored, because tokens could never come back from there.
 #define S_WALL_MAX (LOCK_CLOCK_BASE / 1000)
 #define S_NAMES_MAX (1U << 29) // Keeps the number of timers within 32 bits. That many take over 80 GB
-//  The restarts of an upgrade prolong old fences, which can double their number for a while.
+//  Inherited fences have no stored expiry time, so each restart prolongs them. That can double their number.
 #define S_ALLOWANCE_FACTOR 2
-#define S_FREED_AT_ONCE 1024 // Larger tables are freed in steps
-#define S_BUCKETS_KEPT 64    // Larger tables of waiters are freed with their last waiter
+#define S_INHERITED_MAX (36U << 20) // Tables that did not count toward memory.limit had this limit instead
+#define S_FREED_AT_ONCE 1024        // Larger tables are freed in steps
+#define S_BUCKETS_KEPT 64           // Larger tables of waiters are freed with their last waiter
 
 //  ------------------------------------------------------------------------------------------------
 //  Hash table
@@ -515,7 +516,7 @@ bool
 locks_inherit (locks_t *self, uint64_t bytes)
 {
     uint64_t before = self->allowance;
-    self->allowance = s_larger (before, S_ALLOWANCE_FACTOR * sooner (bytes, LOCKS_LEVEL_4_BYTES));
+    self->allowance = s_larger (before, S_ALLOWANCE_FACTOR * sooner (bytes, S_INHERITED_MAX));
     return self->allowance > before;
 }
 

@@ -15,15 +15,11 @@
 #include "base/linear_table.h"
 #include "base/timer_heap.h"
 #include "cluster/view/numbering.h"
-#include "protocol/released_features.h"
 #include "lock_change.h"
 
 //  Limits; beyond them LOCK returns BUSY.
 #define LOCK_WAITERS_MAX 4096   // Of one lock
 #define LOCKS_WAITERS_MAX 65536 // Of one partition
-//  Below FEATURE_MANY_FENCES, a partition's table must stay small enough for release 0.4 to load it.
-#define LOCKS_LEVEL_4_NAMES 65536
-#define LOCKS_LEVEL_4_BYTES (36u << 20)
 //  Milliseconds
 #define LOCK_LEASE 30000 // Default for the options ex and px
 #define LOCK_LEASE_MAX 3600000
@@ -37,7 +33,6 @@
 //  LOCK_CLOCK_BASE plus the wall clock in microseconds, so that it exceeds the tokens of earlier clusters
 //  (ADR 48). Until the year 2112 that stays below 2^53, and so fits a JavaScript number. A stored token can
 //  also be epoch << LOCK_COUNT_BITS | count, without the clock.
-#define LOCK_CLOCK_LEVEL FEATURE_CLOCK_TOKENS
 #define LOCK_CLOCK_BASE (UINT64_C (1) << 52)
 #define LOCK_COUNT_BITS 40
 #define LOCK_COUNT_MAX ((UINT64_C (1) << LOCK_COUNT_BITS) - 1)
@@ -244,10 +239,6 @@ locks_encode (const locks_t *self, uint64_t seq, locks_format_t format, uint64_t
 typedef enum { LOCKS_DECODED, LOCKS_NO_MEMORY, LOCKS_MALFORMED } locks_decode_result_t;
 locks_decode_result_t
 locks_decode (locks_t *self, bytes_t encoded, uint64_t now);
-
-//  The number of names in an encoded table.
-uint32_t
-locks_encoded_count (bytes_t encoded);
 
 //  Decodes a table that arrives in pieces, which may be cut anywhere. Start with a zeroed decoder, and free
 //  `rest` when you are done.

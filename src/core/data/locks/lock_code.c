@@ -240,14 +240,6 @@ s_decode_lock (locks_t *self, bytes_t *from, uint64_t now)
     return taken == LOCKS_DECODED ? s_decode_holders (self, lock, from, holders_size) : taken;
 }
 
-uint32_t
-locks_encoded_count (bytes_t encoded)
-{
-    return encoded.size < S_HEAD_SIZE
-               ? 0
-               : bytes_load4 (encoded.data + S_HEAD_SIZE - sizeof (uint32_t)) & ~S_TIMED;
-}
-
 static bool
 s_starts_with_whole_lock (bytes_t from)
 {

@@ -15,7 +15,6 @@
 #ifndef INTENT_H_INCLUDED
 #define INTENT_H_INCLUDED
 
-#include "protocol/released_features.h"
 #include "cluster/view/view.h"
 #include "protocol/wire.h"
 
@@ -27,7 +26,6 @@
 //  EXEC that is addressed to their map.
 #define EXEC_RECORDS_SMALL 1024
 #define EXEC_RECORDS_LARGE 200000
-#define EXEC_LARGE_LEVEL FEATURE_LARGE_EXEC
 
 #define TRANSACT_ITEMS_MAX 10000 // Conditions, and as many records
 #define TRANSACT_TOO_MANY "a transaction may have at most 10,000 conditions and 10,000 records; split it up"

@@ -265,14 +265,6 @@ head_fixed_size (bytes_t head)
     return head_type (head) == COLLECTION_STREAM ? HEAD_STREAM_SIZE : HEAD_SIZE;
 }
 
-//  True if release 0.3 would misread the collection.
-static inline bool
-head_needs_level_4 (bytes_t head)
-{
-    return head_type (head) != COLLECTION_NONE
-           && head.data[HEAD_FLAGS] & (HEAD_INDEX_STATE | HEAD_TAGGED | HEAD_GROUPS);
-}
-
 //  Returns 0 for other types.
 static inline unsigned
 head_list_flags (bytes_t head)

@@ -58,8 +58,7 @@ s_get (redis_request_t *request, uint32_t argument, value_t *value)
     if (!s_call (request, OP_GET, argument, value_nil (), &reply))
         return false;
     *value = reply.status == ZGRID_OK ? reply.value : value_nil ();
-    return collection_type_of (value->bytes, false) == COLLECTION_NONE
-           || request_fail (request, REDIS_WRONG_TYPE);
+    return !request_is_unswept_hash (request, value->bytes) || request_fail (request, REDIS_WRONG_TYPE);
 }
 
 static bool

@@ -6,7 +6,6 @@
 #include "base/text/args.h"
 #include "base/mem.h"
 #include "base/timer_heap.h"
-#include "data/collections/small_hash.h"
 #include "commands.h"
 #include "element_sort.h"
 #include "elements.h"
@@ -110,7 +109,8 @@ s_look_up (redis_request_t *request, bytes_t pattern, bytes_t element, value_t *
         return request_fail (request, REDIS_OOM);
     if (reply.status == ZGRID_NOTFOUND || reply.status == ZGRID_WRONGTYPE)
         return true;
-    if (reply.value.kind == VALUE_BYTES && (field.size || !small_hash_is_one (reply.value.bytes)))
+    if (reply.value.kind == VALUE_BYTES
+        && (field.size || !request_is_unswept_hash (request, reply.value.bytes)))
         *value = reply.value;
     return collection_has_result (request, &reply);
 }

@@ -11,7 +11,6 @@
 #include "redis/connection/collection_reply.h"
 #include "commands.h"
 #include "redis/connection/exec_value.h"
-#include "data/collections/small_hash.h"
 #include "redis/connection/far_expiry.h"
 #include "base/text/args.h"
 
@@ -25,7 +24,7 @@ s_value (redis_request_t *request, const reply_t *reply, uint64_t mark)
     char room[24];
     (void) mark;
     if (reply->status == ZGRID_OK && reply->value.kind == VALUE_BYTES
-        && small_hash_is_one (reply->value.bytes)) {
+        && request_is_unswept_hash (request, reply->value.bytes)) {
         request_fail (request, REDIS_WRONG_TYPE);
         return;
     }

@@ -2,6 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "far_expiry.h"
 
+#include <stdckdint.h>
+
 #include "redis/node/gateway_context.h"
 
 #define S_TIMES (OPT_ex | OPT_px | OPT_exat | OPT_pxat)
@@ -37,7 +39,7 @@ far_expiry_adapt (const gateway_t *gateway, const grid_request_t *record, grid_r
         time = record->op == OP_PUT        ? record->options->time
                : record->value.integer > 0 ? (uint64_t) record->value.integer
                                            : 0;
-    if (unit & (OPT_ex | OPT_exat) && __builtin_mul_overflow (time, UINT64_C (1000), &time))
+    if (unit & (OPT_ex | OPT_exat) && ckd_mul (&time, time, 1000))
         time = UINT64_MAX;
     bool absolute = unit & (OPT_exat | OPT_pxat);
     uint64_t near = absolute ? gateway_moment (gateway)->wall + WIRE_TTL_MAX - S_CLOCK_MARGIN_MS

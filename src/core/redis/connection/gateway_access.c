@@ -109,16 +109,16 @@ gateway_next_batch_seed (gateway_t *self)
 }
 
 void
-gateway_prepare_sandbox (gateway_t *self, unsigned level)
+gateway_prepare_sandbox (gateway_t *self, view_format_t format)
 {
-    self->context.level = level;
+    self->context.format = format;
 }
 
 void
-gateway_prepare_executor (gateway_t *self, timestamps_t moment, unsigned level)
+gateway_prepare_executor (gateway_t *self, timestamps_t moment, view_format_t format)
 {
     self->context.moment = moment;
-    self->context.level = level;
+    self->context.format = format;
 }
 
 //  ------------------------------------------------------------------------------------------------

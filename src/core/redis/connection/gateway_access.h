@@ -68,12 +68,12 @@ gateway_suspend_spanning (gateway_t *self, uint64_t duration);
 //  Returns a new seed for the random numbers of a batch's scripts.
 uint32_t
 gateway_next_batch_seed (gateway_t *self);
-//  Sets the format level of a sandbox's gateway, which has no view.
+//  Sets the format of a sandbox's gateway, which has no view.
 void
-gateway_prepare_sandbox (gateway_t *self, unsigned level);
-//  Sets the time and the format level of an executor's gateway, which takes no turns.
+gateway_prepare_sandbox (gateway_t *self, view_format_t format);
+//  Sets the time and the format of an executor's gateway, which takes no turns.
 void
-gateway_prepare_executor (gateway_t *self, timestamps_t moment, unsigned level);
+gateway_prepare_executor (gateway_t *self, timestamps_t moment, view_format_t format);
 
 //  ------------------------------------------------------------------------------------------------
 //  INFO and CONFIG

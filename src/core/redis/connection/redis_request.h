@@ -204,9 +204,9 @@ request_map_of (const redis_request_t *request, uint32_t database, buf_t *name);
 //  Returns the default TTL of a database's map, or 0 if it has none.
 uint64_t
 request_default_ttl (const redis_request_t *request, uint32_t database);
-//  True if the cluster's format level has this feature (protocol/feature.h).
+//  True if this string still counts as a hash (data/collections/unswept_hash.h).
 bool
-request_has_feature (const redis_request_t *request, unsigned feature);
+request_is_unswept_hash (const redis_request_t *request, bytes_t value);
 
 //  Adds the option that makes a record's events name this cause (log_entry.h).
 static inline options_t

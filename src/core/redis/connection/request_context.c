@@ -3,6 +3,7 @@
 #include "connection_impl.h"
 #include "gateway_impl.h"
 #include "request_impl.h"
+#include "data/collections/unswept_hash.h"
 
 const bytes_t *
 request_args (const redis_request_t *request)
@@ -35,9 +36,9 @@ request_map_of (const redis_request_t *request, uint32_t database, buf_t *name)
 }
 
 bool
-request_has_feature (const redis_request_t *request, unsigned feature)
+request_is_unswept_hash (const redis_request_t *request, bytes_t value)
 {
-    return gateway_level (request->gateway) >= feature;
+    return gateway_format (request->gateway).has_old_hashes && unswept_hash_matches (value);
 }
 
 bool

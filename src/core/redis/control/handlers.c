@@ -1,6 +1,6 @@
 //  handlers: calls the handler of each command, from this directory or from commands/ (see commands.h there).
 //  SPDX-License-Identifier: MPL-2.0
-#include "data/collections/small_hash.h"
+#include "data/collections/unswept_hash.h"
 #include "redis/commands/commands.h"
 
 #include "redis/connection/acl.h"
@@ -34,7 +34,7 @@ s_has_hash_lookalike (const redis_request_t *request)
     if (command->group != COMMAND_GROUP_STRING || !(command->flags & COMMAND_WRITE))
         return false;
     for (uint32_t at = 2; at < request->count; at++)
-        if (small_hash_is_one (request->args[at]))
+        if (request_is_unswept_hash (request, request->args[at]))
             return true;
     return false;
 }
@@ -43,7 +43,7 @@ void
 commands_execute (redis_request_t *request)
 {
     if (s_has_hash_lookalike (request)) {
-        request_fail (request, "ERR " SMALL_HASH_LOOKALIKE);
+        request_fail (request, "ERR " UNSWEPT_HASH_REFUSAL);
         return;
     }
     if (s_is_audited (request_command (request)))

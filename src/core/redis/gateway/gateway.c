@@ -139,7 +139,8 @@ gateway_new (const gateway_config_t *config, const gateway_port_t *port)
     self->context.config = *config;
     if (!config->transaction_bytes)
         self->context.config.transaction_bytes = S_TRANSACTION_BYTES;
-    self->context.level = VIEW_LEVEL_OLDEST; // Until a view says that the cluster has been upgraded
+    //  This applies until a view says that the cluster has been upgraded.
+    self->context.format = (view_format_t) { .level = VIEW_LEVEL_OLDEST, .has_old_hashes = true };
     self->context.port = *port;
     self->command_stats.threshold = config->slow ? config->slow : UINT64_MAX;
     self->context.group = self->context.port.group = port->group ? port->group : &self->own_group;

@@ -28,7 +28,7 @@ typedef struct {
     pause_t pause;
     uint64_t full_until, no_spanning_until;
     bool isolated, lacks_lease;
-    unsigned level; // The format level while there is no view, as in a sandbox
+    view_format_t format; // It applies while there is no view, as in a sandbox
 } gateway_context_t;
 
 //  Only for the functions of this header and of gateway_parts.h.
@@ -182,12 +182,11 @@ gateway_is_full (const gateway_t *self)
     return gateway_now (self) < gateway_context (self)->full_until;
 }
 
-//  The cluster's format level.
-static inline unsigned
-gateway_level (const gateway_t *self)
+static inline view_format_t
+gateway_format (const gateway_t *self)
 {
     const view_t *view = gateway_view (self);
-    return view ? view->level : gateway_context (self)->level;
+    return view ? view_format (view) : gateway_context (self)->format;
 }
 
 //  Writes the name of a database's map into `name`. False: out of memory.

@@ -529,7 +529,7 @@ s_run (optimistic_t *attempt)
     job->sandbox.moment.wall = read_set_last_valid (&attempt->keys, gateway_moment (gateway)->wall);
     sandbox_time_prepare (&self->time, &attempt->keys, gateway_config (gateway)->script_clock,
                           *gateway_moment (gateway), job->scripts);
-    job->sandbox.level = gateway_level (gateway);
+    job->sandbox.format = gateway_format (gateway);
     uint64_t limit = gateway_config (gateway)->script_time,
              spent = self->long_since
                          ? gateway_now (gateway) - attempt->memory_wait.total_ms - self->long_since

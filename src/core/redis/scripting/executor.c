@@ -316,7 +316,7 @@ executor_run (executor_t *self, op_context_t *call, const executor_job_t *job)
     if (map->failed)
         return IN_PLACE_DECLINED;
     self->job = job;
-    gateway_prepare_executor (self->gateway, call->moment, storage_level (call->storage));
+    gateway_prepare_executor (self->gateway, call->moment, storage_format (call->storage));
     const in_place_job_t run = { .body = s_attempt,
                                  .arg = self,
                                  .work = SCRIPT_SHORT_WORK,

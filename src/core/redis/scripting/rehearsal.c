@@ -225,7 +225,7 @@ rehearsal_new (const gateway_config_t *config)
     if (self->storage)
         storage_set_sandbox (self->storage,
                              (storage_sandbox_t) { rehearsal_read_node, self, rehearsal_count_change,
-                                                   &self->work, config->transaction_bytes, &self->level,
+                                                   &self->work, config->transaction_bytes, &self->format,
                                                    &self->pending_ttl });
     self->commit_size = commit_size_new (config->partitions, config->value_max);
     self->gateway = gateway_new (&own, &port);
@@ -270,8 +270,8 @@ rehearsal_begin (rehearsal_t *self, const rehearsal_script_t *script)
 {
     self->script = script;
     self->misses = self->node_misses = self->scripts = 0;
-    self->level = script->level;
-    gateway_prepare_sandbox (self->gateway, script->level);
+    self->format = script->format;
+    gateway_prepare_sandbox (self->gateway, script->format);
     self->owners.secret = gateway_secret (self->gateway);
     self->work = script->work ? script->work : INT64_MAX;
     self->cost = self->name_bytes = self->built = self->claimed = 0;

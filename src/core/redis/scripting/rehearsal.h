@@ -40,7 +40,7 @@ typedef struct {
     size_t memory; // What one command may read; 0: no limit
     timestamps_t moment;
     sandbox_time_t *time;  // For TIME
-    unsigned level;        // The cluster's format level
+    view_format_t format;  // The cluster's
     int64_t work;          // The budget of its collection commands (pages_source_t); 0: no limit
     exec_value_t *changes; // Gets the changes, in order
     rehearsal_log_t *log;  // Gets lines of rehearsal_log. NULL: there are none

@@ -39,7 +39,7 @@ struct rehearsal {
     char failure[WIRE_ERROR_MAX]; // The error of a command that has failed halfway
     bool was_too_big;             // The storage has refused a record of the last command for its size
     int64_t work;                 // Left for this run
-    uint32_t level;               // The format level of this run
+    view_format_t format;         // Of this run
     uint64_t cost;                // Of the changes since the last record was noted
     uint64_t built, claimed;      // Bytes of all changes, and how many of them working memory covers
     bool lacks_memory;

@@ -22,7 +22,6 @@
 #define PUBSUB_STEPS_MAX 20000000    // …and steps of matching them; beyond that the reply is PARTIAL
 #define PUBSUB_ASK_MAX 65536         // Channels in one NUMSUB
 #define PUBSUB_MESSAGE_MAX (16 << 20)  // The largest value of pubsub.message_max
-#define PUBSUB_EARLY_MESSAGE_MAX 65536 // What earlier releases accept unless they are configured otherwise
 
 typedef struct {
     void *arg;

@@ -35,7 +35,7 @@ s_elements (storage_t *storage, const wait_line_t *line)
     const ticket_line_t *state = (const void *) line->state;
     const parked_t *first = TAILQ_FIRST (&line->requests);
     const entry_t *entry = first ? map_find_entry (storage, first->part, first->map, first->key) : NULL;
-    if (!entry || collection_type_of (entry_value (entry), entry_is_collection (entry)) != state->type)
+    if (!entry || storage_entry_type (storage, entry) != state->type)
         return 0;
     return collection_count (entry_value (entry));
 }

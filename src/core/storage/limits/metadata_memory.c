@@ -2,7 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "metadata_memory.h"
 
-#include "protocol/feature.h"
 #include "limits_impl.h"
 
 #define S_INTERVAL_MS 10
@@ -103,20 +102,26 @@ metadata_check_limit (storage_t *storage, int64_t left, uint64_t now)
 static bool
 s_is_inheriting (const storage_t *storage, int64_t left)
 {
-    if (storage_level (storage) < FEATURE_MANY_FENCES)
-        return true;
     uint64_t bytes = storage->cluster.restoring ? metadata_node_bytes (storage) : 0;
     return bytes && (int64_t) bytes > left;
 }
 
-static void
-s_inherit (storage_t *storage)
+static bool
+s_inherit (partition_t *part)
 {
-    for (uint32_t local = 0; local < storage->local_partitions; local++) {
-        partition_t *part = &storage->partitions[local];
-        if (locks_inherit (&part->locks, part->locks.bytes + part->sessions.bytes))
-            part->locks.must_log_allowance = true;
-    }
+    bool has_grown = locks_inherit (&part->locks, part->locks.bytes + part->sessions.bytes);
+    part->locks.must_log_allowance |= has_grown;
+    return has_grown;
+}
+
+bool
+metadata_grant_allowances (storage_t *storage)
+{
+    bool has_granted = false;
+    for (uint32_t local = 0; storage->config.memory_limit && local < storage->local_partitions; local++)
+        if (storage->partitions[local].locks.allowance == 0)
+            has_granted |= s_inherit (&storage->partitions[local]);
+    return has_granted;
 }
 
 void
@@ -127,7 +132,8 @@ metadata_follow (storage_t *storage, int64_t left, uint64_t now)
     self->bytes = s_account (storage)->share ? metadata_measure (storage) : (metadata_bytes_t) { .locks = 0 };
     s_publish (storage);
     if (s_account (storage)->share && s_is_inheriting (storage, left))
-        s_inherit (storage);
+        for (uint32_t local = 0; local < storage->local_partitions; local++)
+            (void) s_inherit (&storage->partitions[local]);
 }
 
 uint64_t

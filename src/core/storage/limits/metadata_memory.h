@@ -44,6 +44,11 @@ metadata_measure (const struct storage *storage);
 uint64_t
 metadata_uncounted_results (const struct storage *storage);
 
+//  Call after loading data whose metadata did not count toward the limit when it was written. It gives an
+//  allowance to each partition that has none, and returns true if there was such a partition.
+bool
+metadata_grant_allowances (struct storage *storage);
+
 //  Keeps the node's total up to date. Call it at `due_at`, with the result of limits_bytes_left.
 void
 metadata_follow (struct storage *storage, int64_t left, uint64_t now);

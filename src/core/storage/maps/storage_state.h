@@ -100,13 +100,13 @@ extern const size_t partition_capture_size, partition_transactions_size, partiti
     partition_queues_size, replica_copies_size, replica_journal_size, replica_leading_size,
     replica_following_size, replica_recovery_size;
 
-//  The cluster's format level, which a sandbox gets from its gateway. Before the first view, the newest one.
-static inline unsigned
-storage_level (const storage_t *self)
+//  The cluster's format, which a sandbox gets from its gateway. Before the first view, the newest one.
+static inline view_format_t
+storage_format (const storage_t *self)
 {
-    if (self->sandbox.level)
-        return *self->sandbox.level;
-    return self->cluster.view ? self->cluster.view->level : VIEW_LEVEL;
+    if (self->sandbox.format)
+        return *self->sandbox.format;
+    return self->cluster.view ? view_format (self->cluster.view) : (view_format_t) { .level = VIEW_LEVEL };
 }
 
 //  The replica of the partition with that number; NULL if another storage actor has it, or there is none.

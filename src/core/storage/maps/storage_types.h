@@ -147,7 +147,7 @@ typedef struct {
     bool (*count_change) (void *arg, bytes_t key, uint64_t bytes, uint64_t limit);
     int64_t *budget;       // See pages_source_t
     uint64_t reply_slack;  // By how much the reply to a QUERY may exceed limits.value_max
-    const uint32_t *level; // The cluster's format level. May be NULL
+    const view_format_t *format; // The cluster's. May be NULL
     const struct pending_ttl *pending_ttl; // See entry_ttl.h. NULL outside a sandbox
 } storage_sandbox_t;
 

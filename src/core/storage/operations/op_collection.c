@@ -87,7 +87,9 @@ s_query_past (op_context_t *call, collection_op_t *op, const past_version_t *pas
     tree_draft_t *draft = &call->storage->companions->draft;
     if (past) {
         call_prepare_command (call, op);
-        op->stored = (collection_key_t) { true, true, past_version_head (past) };
+        op->stored = (collection_key_t) { .exists = true,
+                                          .is_collection = true,
+                                          .value = past_version_head (past) };
         draft->past = past;
         command_execute (op);
         draft->past = NULL;

@@ -73,7 +73,7 @@ s_type_name (const op_context_t *call)
     return type == COLLECTION_NONE ? value_nil () : value_bytes (bytes_str (collection_type_name (type)));
 }
 
-//  Reading a small hash of release 0.2 as a string stays possible, because dumps of that release hold it so.
+//  GET returns the bytes of an unswept hash, so that a dump can hold it.
 static bool
 s_needs_string (const op_context_t *call)
 {
@@ -288,7 +288,7 @@ op_put (op_context_t *call)
     if (!(given & OPT_nodes) || !call->storage->sandbox.read_node)
         s_store_and_reply (call, value, deadline, past, given & OPT_get);
     else if (call_make_store (call)
-             && call_put (call, &(call_value_t) { value, .type = collection_type_of (value, true) }, deadline,
+             && call_put (call, &(call_value_t) { value, .type = collection_type_of (value) }, deadline,
                           &version))
         call_answer (call, ZGRID_OK, value_nil (), version);
 }

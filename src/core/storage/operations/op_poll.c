@@ -227,7 +227,7 @@ s_add_entry (s_poll_t *self, const poll_rows_t *rows, watch_span_t *span, const 
                                       .deadline = change.deadline };
     } else if (entry_is_collection (found->entry)) {
         change.kind = HISTORY_COLLECTION;
-        change.value = bytes_str (collection_type_name (collection_type_of (change.value, true)));
+        change.value = bytes_str (collection_type_name (collection_type_of (change.value)));
     }
     bool has_rows = self->request->wants_rows && poll_rows_is_hash (found->entry);
     span->row = has_rows && span->scan == found->hash ? span->row : 0;

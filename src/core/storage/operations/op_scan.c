@@ -41,6 +41,7 @@ s_begin_page (op_context_t *call, scan_page_t *page)
     const char *why = NULL;
     storage_t *self = call->storage;
     unsigned status = scan_page_begin (page, &call->options, &self->regex, &self->scratch, text, &why);
+    page->storage = self;
     if (status == ZGRID_OK)
         return true;
     if (status == ZGRID_NOMEM)

@@ -2,7 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "scan_page.h"
 
-#include "data/collections/collection.h"
+#include "storage/requests/call.h"
 #include "protocol/status.h"
 
 #define S_BUCKET_MAX 64 // Most entries of one home bucket that can be ordered: it has 8 slots
@@ -61,12 +61,13 @@ s_order_one (void *arg, slot_t *slot, entry_t *entry, uint64_t hash)
 }
 
 static bool
-s_has_type (const scan_page_t *self, const entry_t *entry, bytes_t value)
+s_has_type (const scan_page_t *self, const entry_t *entry)
 {
     const options_t *options = self->filter.options;
-    return !(options->given & OPT_type)
-           || bytes_is (options->type,
-                        collection_type_name (collection_type_of (value, entry_is_collection (entry))));
+    if (!(options->given & OPT_type))
+        return true;
+    collection_type_t type = self->storage ? storage_entry_type (self->storage, entry) : COLLECTION_NONE;
+    return bytes_is (options->type, collection_type_name (type));
 }
 
 static void
@@ -74,7 +75,7 @@ s_add_entry (scan_page_t *self, const entry_t *entry)
 {
     bytes_t key, value;
     self->looked++;
-    if (!self->read (self->arg, entry, &key, &value) || !s_has_type (self, entry, value)
+    if (!self->read (self->arg, entry, &key, &value) || !s_has_type (self, entry)
         || !scan_filter_matches (&self->filter, key))
         return;
     wire_add_bytes (self->out, key);

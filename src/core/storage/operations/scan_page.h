@@ -19,6 +19,7 @@ typedef bool (scan_read_fn) (void *arg, const entry_t *entry, bytes_t *key, byte
 typedef struct {
     scan_read_fn *read;
     void *arg;        // For read
+    const struct storage *storage; // NULL for an AP map, which has only strings
     buf_t *out;       // Encoded keys, and values and versions if requested
     uint32_t items;   // In `out`
     uint64_t looked;  // Entries examined

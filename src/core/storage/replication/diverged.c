@@ -98,7 +98,9 @@ diverged_manifest (const storage_t *self, uint32_t partition, uint64_t wall)
     journal_head_t head = { .folder = wall << 16 | partition,
                             .cluster = self->cluster.view->cluster,
                             .wall = wall };
-    return (archive_manifest_t) { .head = head, .partitions = self->config.partitions };
+    return (archive_manifest_t) { .head = head,
+                                  .partitions = self->config.partitions,
+                                  .has_old_hashes = storage_format (self).has_old_hashes };
 }
 
 archive_answer_t

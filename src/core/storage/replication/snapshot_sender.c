@@ -298,8 +298,7 @@ s_send_begin (storage_t *self, partition_t *part, sender_t *sender, uint64_t now
     copy_t *copy = &part->copies->learner;
     if (replica_post (self, part, copy->id, copy->actor,
                       PEER_MESSAGE (SNAP_BEGIN, .snapshot = sender->id, .base = sender->reader.base,
-                                    .tenure = part->tenure, .has_first = true, .first = part->log.base + 1,
-                                    .compares = 1)))
+                                    .tenure = part->tenure, .first = part->log.base + 1, .compares = 1)))
         sender->sent_at = now;
 }
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/text/args.h"
+#include "data/collections/unswept_hash.h"
 #include "monitoring/statistics/stats.h"
 
 void
@@ -257,12 +258,19 @@ call_add_age (const op_context_t *call, meta_t *meta)
 }
 
 collection_type_t
+storage_entry_type (const storage_t *self, const entry_t *entry)
+{
+    if (entry_is_collection (entry))
+        return collection_type_of (entry_value (entry));
+    return storage_format (self).has_old_hashes && unswept_hash_matches (entry_value (entry))
+               ? COLLECTION_HASH
+               : COLLECTION_NONE;
+}
+
+collection_type_t
 call_type (const op_context_t *call)
 {
-    const entry_t *entry = call->place.entry;
-    if (!entry)
-        return COLLECTION_NONE;
-    return collection_type_of (entry_value (entry), entry_is_collection (entry));
+    return call->place.entry ? storage_entry_type (call->storage, call->place.entry) : COLLECTION_NONE;
 }
 
 bool

@@ -104,7 +104,10 @@ call_malformed (op_context_t *call, const char *why);
 //  Replies TRYAGAIN: nothing was done, and it is worth repeating after `retry` milliseconds. Returns false.
 bool
 call_again (op_context_t *call, uint64_t retry);
-//  The type of the entry at the call's place, as clients see it.
+//  The type of an entry, as clients see it.
+collection_type_t
+storage_entry_type (const storage_t *self, const entry_t *entry);
+//  The same for the entry at the call's place, which may be missing.
 collection_type_t
 call_type (const op_context_t *call);
 //  Checks that the map can hold collections. False: replied.

@@ -24,6 +24,7 @@ call_prepare_draft (op_context_t *call, collection_op_t *op, tree_draft_t *draft
                                       .is_collection = entry && entry_is_collection (entry) };
     if (entry)
         op->stored.value = draft_view (entry);
+    op->stored.is_unswept_hash = !op->stored.is_collection && call_type (call) == COLLECTION_HASH;
     op->wall = call->moment.wall;
     op->random = &storage->random;
     op->value_max = storage->config.value_max;

@@ -4,7 +4,7 @@
 
 #include "base/string_patch.h"
 #include "storage/feeds/snapshot_reader.h"
-#include "data/collections/small_hash.h"
+#include "data/collections/unswept_hash.h"
 #include "storage/limits/request_limits.h"
 
 #define S_PATCHED_MIN 1024 // Shorter strings are cheap to store whole, which lets local readers use them
@@ -19,25 +19,18 @@ s_is_wanted_by_backup (const op_context_t *call, size_t size)
     return call->partition->tail && (size ^ before) > before;
 }
 
-//  An edit must not turn a string into an old hash, which could no longer be read as a string. Returns false
-//  after replying.
+//  An edit must not turn a string into an unswept hash, which could no longer be read as a string. Returns
+//  false after replying.
 static bool
 s_stays_string (op_context_t *call, bytes_t patch)
 {
+    if (!storage_format (call->storage).has_old_hashes)
+        return true;
     bytes_t old = call->place.entry ? entry_value (call->place.entry) : bytes_str ("");
-    uint8_t prefix[SMALL_HASH_MARK_SIZE] = { 0 };
-    if (string_patch_size (patch) > SMALL_HASH_BYTES_MAX)
-        return true;
-    memcpy (prefix, old.data, sooner (old.size, sizeof prefix));
-    string_patch_apply_to_prefix (patch, prefix, sizeof prefix);
-    if (!small_hash_has_mark (bytes_of (prefix, sizeof prefix)) || small_hash_is_one (old))
-        return true;
-    buf_t value = BUF_INIT;
-    buf_add (&value, old.data, old.size);
-    bool stays = (string_patch_apply_to_buffer (patch, &value) || call_refuse_no_memory (call))
-                 && (!small_hash_is_one (buf_bytes (&value)) || call_malformed (call, SMALL_HASH_LOOKALIKE));
-    buf_clear (&value);
-    return stays;
+    bool is_out_of_memory;
+    if (unswept_hash_results_from (old, patch, &is_out_of_memory))
+        return call_malformed (call, UNSWEPT_HASH_REFUSAL);
+    return !is_out_of_memory || call_refuse_no_memory (call);
 }
 
 static bool
@@ -100,8 +93,9 @@ call_write_range (op_context_t *call, size_t offset, bytes_t bytes, uint64_t dea
     size_t end = offset + bytes.size, size = end > old.size ? end : old.size;
     bool patches = s_should_patch_range (call, size);
     bytes_t start = offset ? old : bytes;
-    bool may_have_mark = start.size && start.data[0] == (uint8_t) SMALL_HASH_MARK[0];
-    if (!patches && offset <= old.size && end == size && !may_have_mark)
+    bool may_become_hash = storage_format (call->storage).has_old_hashes && start.size
+                           && start.data[0] == UNSWEPT_HASH_FIRST_BYTE;
+    if (!patches && offset <= old.size && end == size && !may_become_hash)
         return call_store (call, bytes_of (old.data, offset), bytes, deadline, false, version_p);
     buf_t *patch = &call->storage->scratch;
     buf_reset (patch);

@@ -74,7 +74,7 @@ watch_note_collection (op_context_t *call, const collection_op_t *op)
         || (op && op->command && !(effects && effects_finish (op))))
         return;
     bytes_t head = op ? bytes_of (pages_head (op->pages), op->pages->root) : entry_value (entry);
-    const char *type = collection_type_name (collection_type_of (head, true));
+    const char *type = collection_type_name (collection_type_of (head));
     //  A load would push everything else out of the history, so followers read the table when it has ended.
     bool is_load = head_is_loading (head)
                    || (entry && entry_is_collection (entry) && head_is_loading (entry_value (entry)));

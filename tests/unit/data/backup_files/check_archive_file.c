@@ -177,18 +177,19 @@ TEST (a_manifest_is_read_as_it_was_written)
     buf_clear (&file);
 }
 
-TEST_LOOP (only_a_manifest_with_collections_has_version_3, 0, 4)
+TEST_LOOP (a_manifest_has_version_5_only_with_old_hashes, 0, 4)
 {
     archive_manifest_t written = { .head = s_head,
                                    .map = bytes_str (_i & 1 ? "jobs" : ""),
                                    .barrier = 1234,
-                                   .has_collections = _i & 2 },
+                                   .has_old_hashes = _i & 2 },
                        read;
     buf_t file = BUF_INIT;
     buf_add (&written.rows, &(archive_row_t) { .entries = 10, .hidden = _i & 2 }, sizeof (archive_row_t));
     archive_manifest_encode (&written, &file);
     ck_assert_int_eq (archive_manifest_decode (&read, buf_bytes (&file)), JOURNAL_SOUND);
-    ck_assert_uint_eq (read.head.version, _i & 2 ? 3 : 1 + _i);
+    ck_assert_uint_eq (read.head.version, _i & 2 ? 5 : 6);
+    ck_assert (read.has_old_hashes == written.has_old_hashes);
     ck_assert (bytes_equal (read.map, written.map) && read.barrier == 1234);
     ck_assert_uint_eq (archive_row_keys (archive_row (&read, 0)), 10 - (_i & 2));
     archive_manifest_clear (&written);

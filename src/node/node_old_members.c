@@ -1,0 +1,97 @@
+//  node_old_members: before a member converts a data directory from an old format level, it asks the other
+//  members for their level. The conversion cannot be undone, so an operator who attempts a rolling upgrade
+//  must find out while this member can still return to its old release.
+//  SPDX-License-Identifier: MPL-2.0
+#include <inttypes.h>
+
+#include "monitoring/http/tree.h"
+#include "node_impl.h"
+
+static constexpr uint64_t S_WAIT_MS = 2000; // For members that are down, which give no answer at all
+enum { S_MEMBERS_MAX = 64 };                // Any running member suffices, so a large cluster is sampled
+
+//  Returns a socket that has sent HELLO, or nullptr if the member cannot be asked.
+static void *
+s_ask (const member_t *member)
+{
+    char endpoint[CLUSTER_ENDPOINT_MAX];
+    uint16_t port = member->actors ? member->client_ports[0] : member->router_port;
+    const curve_config_t *keys = context_connects_with ();
+    bool is_plain = keys && keys->optional && member->keys == MEMBER_KEYS_NONE;
+    void *socket = port ? sock_new (ZMQ_DEALER) : nullptr;
+    buf_t hello = BUF_INIT;
+    snprintf (endpoint, sizeof endpoint, "tcp://%s:%u", member->host, port);
+    wire_begin (&hello);
+    wire_request (&hello, 1, OP_HELLO, bytes_str (""), nullptr, nullptr, nullptr);
+    bool is_sent = socket && !hello.failed && (is_plain || sock_seal (socket, endpoint, nullptr) == 0)
+                   && sock_connect (socket, endpoint) == 0
+                   && zmq_send (socket, hello.data, hello.size, ZMQ_DONTWAIT) >= 0;
+    if (!is_sent)
+        sock_close (&socket);
+    buf_clear (&hello);
+    return socket;
+}
+
+//  The oldest releases name no level in their reply, which then counts as 0.
+static bool
+s_is_old_member (bytes_t body, const view_t *view)
+{
+    char cluster[17];
+    mp_reader_t reader;
+    reply_t reply;
+    snprintf (cluster, sizeof cluster, "%016" PRIx64, view->cluster);
+    return wire_open (body, &reader) && wire_next_reply (&reader, &reply) == WIRE_RECORD
+           && reply.status == ZGRID_OK && bytes_is (tree_text (reply.value.bytes, "cluster"), cluster)
+           && tree_number (reply.value.bytes, "level") < VIEW_LEVEL_OLDEST;
+}
+
+//  Returns true if the socket's member has answered, and then sets *is_old.
+static bool
+s_read_answer (void *socket, const view_t *view, bool *is_old)
+{
+    zmq_msg_t frame;
+    zmq_msg_init (&frame);
+    bool has_answered = sock_receive (socket, &frame);
+    if (has_answered)
+        *is_old = s_is_old_member (bytes_of (zmq_msg_data (&frame), zmq_msg_size (&frame)), view);
+    zmq_msg_close (&frame);
+    return has_answered;
+}
+
+static const member_t *
+s_find_old_member (const view_t *view, node_id_t self)
+{
+    void *sockets[S_MEMBERS_MAX];
+    uint32_t count = view->members_count < S_MEMBERS_MAX ? view->members_count : S_MEMBERS_MAX, silent = 0;
+    const member_t *old = nullptr;
+    for (uint32_t at = 0; at < count; at++) {
+        sockets[at] = view->members[at].id == self ? nullptr : s_ask (&view->members[at]);
+        silent += sockets[at] != nullptr;
+    }
+    for (uint64_t since = actor_moment ().now; silent && !old && actor_moment ().now < since + S_WAIT_MS;) {
+        node_pause (since);
+        for (uint32_t at = 0; at < count && !old; at++) {
+            bool is_old;
+            if (!sockets[at] || !s_read_answer (sockets[at], view, &is_old))
+                continue;
+            old = is_old ? &view->members[at] : nullptr;
+            sock_close (&sockets[at]);
+            silent--;
+        }
+    }
+    for (uint32_t at = 0; at < count; at++)
+        sock_close (&sockets[at]);
+    return old;
+}
+
+bool
+node_check_old_members (zgrid_node_t *self, const view_t *view, node_id_t id)
+{
+    const member_t *old = s_find_old_member (view, id);
+    return !old
+           || node_fail (self,
+                         "cannot upgrade member by member, because %s on %s still serves this cluster at a "
+                         "format level below %u; stop all members, and then start them with this release. "
+                         "%s is unchanged, so the old release can still use it",
+                         old->name, old->host, VIEW_LEVEL_OLDEST, node_text (self, SETTING_storage_path));
+}
