@@ -25,7 +25,7 @@ def variants(fixture: Fixture) -> Iterator[Case]:
         yield "killed during its first starts", partial(open_directory, fixture, kills=(1, 1, 2, 3, 5, 8))
     if fixture.kind == "node" and fixture.version < PREVIOUS_VERSION:
         yield "killed at each step", partial(kill_at_each_step, fixture)
-    if fixture.kind in ("node", "members") and "Hashes" in fixture.samples:
+    if fixture.kind in ("node", "members") and "0.2" in fixture.archive.name:  # Only these store hashes as strings
         for share in 0, 0.5, 0.9:
             yield f"killed at {share:.0%} of the sweep", partial(interrupt_sweep, fixture, share)
     if fixture.kind == "full":
