@@ -48,7 +48,7 @@ def problems(entry: Any, suites: dict[str, str], default_run: list[str]) -> Iter
 
 def main() -> int:
     cases = json.loads(read("clients/cases.json"))
-    groups = ["print-DEFAULT_TESTS", "print-UPGRADE_TESTS"]  # Only the step `upgrades` builds the old servers.
+    groups = ["print-DEFAULT_TESTS", "print-GROUP_UPGRADES"]
     default_run = subprocess.check_output(["make", "-s", "-o", "Makefile", *groups], text=True,
                                           cwd=os.environ.get("ZGRID_BUILD", "."), env=dict(os.environ, MAKEFLAGS="")).split()
     found = ["%s, %s: %s" % (situation["id"], client, problem) for situation in cases["situations"] for client in CLIENTS

@@ -8,7 +8,8 @@
 #include "node_impl.h"
 
 static constexpr uint64_t S_WAIT_MS = 2000; // For members that are down, which give no answer at all
-enum { S_MEMBERS_MAX = 64 };                // Any running member suffices, so a large cluster is sampled
+static constexpr int S_POLL_MS = 5;
+enum { S_MEMBERS_MAX = 64 }; // Any running member suffices, so a large cluster is sampled
 
 //  Returns a socket that has sent HELLO, or nullptr if the member cannot be asked.
 static void *
@@ -69,7 +70,7 @@ s_find_old_member (const view_t *view, node_id_t self)
         silent += sockets[at] != nullptr;
     }
     for (uint64_t since = actor_moment ().now; silent && !old && actor_moment ().now < since + S_WAIT_MS;) {
-        node_pause (since);
+        zclock_sleep (S_POLL_MS);
         for (uint32_t at = 0; at < count && !old; at++) {
             bool is_old;
             if (!sockets[at] || !s_read_answer (sockets[at], view, &is_old))

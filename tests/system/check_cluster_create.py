@@ -15,7 +15,8 @@ GUARD = "--set", "cluster.create=false"
 
 
 def standalone(site, path, *flags):
-    return subprocess.Popen([os.path.join(BUILD, "zgridd"), "--client", "tcp://127.0.0.1:*", "--data-dir", path, *site.flags, *flags],
+    return subprocess.Popen([os.path.join(BUILD, "zgridd"), "--client", "tcp://127.0.0.1:*", "--data-dir", path,
+                             *site.flags, *flags],
                             stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
 
 

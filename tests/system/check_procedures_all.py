@@ -18,7 +18,7 @@ from procedures import KEYS, Operator, Procedure
 from registrants import commands
 from registry_workers import Workers
 
-PREVIOUS_RELEASE = "0.6"
+PREVIOUS_RELEASE = "0.7"
 Clients = dict[str, list[str]]
 Step = tuple[str, str, Procedure | None]  # The page, the section, and a function unless the section's examples are enough
 

@@ -34,10 +34,10 @@ s_embed (char **flags)
     s_require (s_node, "create a node", NULL);
     for (; flags[0] && flags[1]; flags += 2) {
         char *value = flags[1];
-        const char *name = strcmp (flags[0], "--name") == 0     ? "node.name"
-                           : strcmp (flags[0], "--client") == 0 ? "node.client"
-                           : strcmp (flags[0], "--data-dir") == 0   ? "storage.path"
-                                                                : strsep (&value, "=");
+        const char *name = strcmp (flags[0], "--name") == 0       ? "node.name"
+                           : strcmp (flags[0], "--client") == 0   ? "node.client"
+                           : strcmp (flags[0], "--data-dir") == 0 ? "storage.path"
+                                                                  : strsep (&value, "=");
         s_require (zgrid_node_set (s_node, name, value) == ZGRID_OK, "configure the node", NULL);
     }
     s_require (zgrid_node_start (s_node) == ZGRID_OK, "start the node", NULL);

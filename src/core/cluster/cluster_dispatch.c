@@ -32,7 +32,7 @@ static cluster_handler_fn *const s_handlers[PEER_LIMIT] = {
     [PEER_MEET] = bootstrap_on_meet,
     [PEER_MEET_ANSWER] = bootstrap_on_meet_answer,
     [PEER_REFUSED] = bootstrap_on_refused,
-    [PEER_ABOUT] = about_on_about,
+    [PEER_ABOUT] = admission_on_about,
     [PEER_PREVOTE] = consensus_on_prevote,
     [PEER_PREVOTE_ANSWER] = consensus_on_prevote_answer,
     [PEER_REQ_VOTE] = consensus_on_req_vote,
@@ -129,6 +129,11 @@ cluster_receive (cluster_t *self, bytes_t body, uint64_t now)
             || !s_handlers[type](self, head.from, &message)) {
             cluster_refuse (self, head.from, wrong ? wrong : "malformed");
             return;
+        }
+        sender = peer_find (self, head.from); // The handler may have replaced the list of peers
+        if (sender && sender->needs_meet) {
+            sender->needs_meet = false;
+            bootstrap_meet (self, sender->id, sender->endpoint);
         }
     }
 }

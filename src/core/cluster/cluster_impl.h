@@ -200,6 +200,7 @@ typedef struct {
     uint64_t about_at, about_pause; // When it is asked next
     bool is_unverified;             // It is known only from the stored view, so it may run any release
     uint64_t verify_at;             // When admission.c may next send it a question
+    bool needs_meet;                // Its last message left open what its view is, which MEET finds out
     int64_t wall_offset;            // Its wall clock minus our `now`
     uint64_t wall_at;               // When that was measured, or 0
     uint64_t wall_cfg;              // The set of voters that it knew then
@@ -803,7 +804,6 @@ edition_t *
 //  ------------------------------------------------------------------------------------------------
 //  heartbeat.c
 
-cluster_handler_fn about_on_about;
 cluster_handler_fn heartbeat_on_hb, heartbeat_on_hb_ack, heartbeat_on_publish, heartbeat_on_publish_delta,
     heartbeat_on_fetch;
 void

@@ -4,7 +4,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include <stdio.h>
 
-#include "admission.h"
+#include "cluster/cluster_impl.h"
 
 //  A member that is down introduces itself when it returns, so the pause between requests grows up to this.
 #define ASK_PAUSE_MAX UINT64_C (600000)
@@ -91,21 +91,6 @@ s_request_again (cluster_t *self, uint8_t level)
         if (peer->id != self->id && peer->about.level && peer->about.level <= level)
             about_ask (self, peer->id);
     }
-}
-
-bool
-about_on_about (cluster_t *self, node_id_t from, const peer_message_t *message)
-{
-    about_t about;
-    if (!about_read (&message->about.identity, &about))
-        return false;
-    peer_t *peer = peer_find (self, from);
-    if (!peer)
-        return true; // A view with it as a member is on its way: it will ask again
-    admission_note (self, peer, &about);
-    if (message->about.asks)
-        cluster_send (self, from, PEER_MESSAGE (ABOUT, .asks = 0, .identity = about_identity (self)));
-    return true;
 }
 
 //  ------------------------------------------------------------------------------------------------

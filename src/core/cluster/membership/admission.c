@@ -51,6 +51,21 @@ admission_note (cluster_t *self, peer_t *peer, const about_t *about)
     cluster_event (self, EVENT_MEMBER_UNSUPPORTED, UINT32_MAX, peer->id, text);
 }
 
+bool
+admission_on_about (cluster_t *self, node_id_t from, const peer_message_t *message)
+{
+    about_t about;
+    if (!about_read (&message->about.identity, &about))
+        return false;
+    peer_t *peer = peer_find (self, from);
+    if (!peer)
+        return true; // A view that lists the sender is on its way, and the sender will ask again
+    admission_note (self, peer, &about);
+    if (message->about.asks)
+        cluster_send (self, from, PEER_MESSAGE (ABOUT, .asks = 0, .identity = about_identity (self)));
+    return true;
+}
+
 static bool
 s_identifies_sender (peer_type_t type)
 {
@@ -133,7 +148,7 @@ admission_accepts_view (cluster_t *self, node_id_t from, bytes_t view)
     if (level == 1 && (self->known || self->returns) && !s_lists (&reader, self->id)) {
         peer_t *peer = peer_find (self, from);
         if (peer && s_may_ask (self, peer))
-            bootstrap_meet (self, from, peer->endpoint);
+            peer->needs_meet = true;
     } else if (!admission_leave_old_cluster (self))
         cluster_refuse (self, from, "the sender's format level is too old; " ADMISSION_REMEDY);
     return false;

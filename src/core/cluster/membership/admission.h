@@ -26,6 +26,8 @@ admission_distrust_peers (cluster_t *self);
 void
 admission_note (cluster_t *self, peer_t *peer, const about_t *about);
 
+cluster_handler_fn admission_on_about;
+
 //  False if the message must be ignored. The sender is then asked for its level, since it may have changed.
 bool
 admission_allows (cluster_t *self, node_id_t from, peer_type_t type);
