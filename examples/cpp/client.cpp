@@ -66,7 +66,7 @@ class Client {
         while (true) {
             for (const auto start = now (); zmq_msg_recv (body.handle (), socket.handle (), 0) < 0;)
                 if (now () - start > 0.5 + waited + std::min (double (size) / 500'000, 15.0)) return { MAYBE, {} };
-            reply = msgpack::unpack (body.to_string_view ().substr (3).data (), body.size () - 3);
+            reply = msgpack::unpack (body.data<char> () + 3, body.size () - 3);
             const auto [number, status, value] = reply->as<std::tuple<uint64_t, msgpack::object, msgpack::object>> ();
             if (status.type != msgpack::type::STR) return { number == id ? status.as<int> () : MAYBE, value };
             value.convert (size); //  The push [0, "LARGE", size] comes before a large reply.

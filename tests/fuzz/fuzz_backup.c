@@ -104,7 +104,7 @@ s_read_locks (bytes_t encoded)
     buf_t written = BUF_INIT;
     if (locks_decode (&locks, encoded, NOW) == LOCKS_DECODED) {
         locks_verify (&locks);
-        locks_encode (&locks, UINT64_MAX, VIEW_LEVEL, NOW, &written);
+        locks_encode (&locks, UINT64_MAX, LOCKS_FOR_REPLICA, NOW, &written);
         locks_decode_result_t result = locks_decode (&again, buf_bytes (&written), NOW);
         assert (result == LOCKS_DECODED && locks_digest (&again) == locks_digest (&locks));
     }

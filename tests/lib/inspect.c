@@ -253,7 +253,8 @@ s_verify_lock (void *arg, lock_t *lock)
     const waiter_t *waiter, *next;
     TAILQ_FOREACH (waiter, &lock->queue, place) {
         assert (waiter->lock == lock && waiter->timer.place);
-        assert (!(next = TAILQ_NEXT (waiter, place)) || next->number > waiter->number);
+        next = TAILQ_NEXT (waiter, place);
+        assert (!next || next->number > waiter->number);
         waiters++;
         sum->bytes += holder_bytes (waiter->holder);
     }

@@ -261,10 +261,10 @@ def bad_folders(folder):
             os.rename(one + "x", other)
 
         def later(name):
-            return lambda copy: from_the_future(os.path.join(copy, name), 6)
+            return lambda copy: from_the_future(os.path.join(copy, name), 7)
 
         for name in ("manifest", "part-00003"):
-            refuses(later(name), "%s was written by a later release (format 6; this one reads up to 5)" % name)
+            refuses(later(name), "%s was written by a later release (format 7; this one reads up to 6)" % name)
         refuses(lambda copy: os.remove(os.path.join(copy, "manifest")), "is not a complete backup: it has no manifest")
         refuses(lambda copy: os.remove(os.path.join(copy, "part-00003")), "the backup is not complete")
         refuses(write("part-00003", 200, b"\0\1\2\3"), "part-00003 is damaged at byte 144")

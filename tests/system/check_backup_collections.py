@@ -137,8 +137,6 @@ def restore_trimmed_sorted_set(directory):
         ask(peer, "UPDATE", b"trimmed", "ZADD", *(str(number // 2) for number in range(60000)))
         ask(peer, "UPDATE", b"trimmed", "ZREMRANGEBYRANK", "0", "14999")
         tool(cluster, "backup", directory, "--fast")
-        with open(os.path.join(directory, "manifest"), "rb") as manifest:
-            check(manifest.read(11)[10] == 4, "the backup does not have version 4")
         peer.ask("DESTROY", MAP)
         tool(cluster, "--map", MAP, "restore", directory)
         check([ask(peer, "QUERY", b"trimmed", *words) for words in (["ZCARD"], ["ZRANK", "5"], ["ZRANK", "15005"])]
