@@ -221,7 +221,7 @@ s_merge (bytes_t changes, bytes_t snapshot, uint32_t keys_max)
         bytes += item == SNAPSHOT_CHUNK_IS_ENTRY ? entry.key.size + entry.value.size : 0;
     }
     bytes = merge.failed ? UINT64_MAX : bytes;
-    locks_encode (&(locks_t) { .secret = &s_secret }, 0, VIEW_LEVEL, NOW, &locks);
+    locks_encode (&(locks_t) { .secret = &s_secret }, 0, LOCKS_FOR_BACKUP, NOW, &locks);
     archive_merge_locks (&merge, buf_bytes (&locks), UINT64_MAX, NOW, &merged);
     archive_merge_clear (&merge);
     buf_clear (&merged);

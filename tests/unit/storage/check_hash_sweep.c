@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "data/old_formats/old_hash.h"
+#include "data/partition/intent.h"
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
@@ -98,6 +99,30 @@ s_run_until_reported (void)
     s_run (20);
 }
 
+//  Stores or removes the intent of a transaction that writes an old hash to h0.
+static void
+s_change_intent (op_t op)
+{
+    char name[INTENT_KEY_MAX];
+    buf_t record = BUF_INIT, intent = BUF_INIT, change = BUF_INIT, tree = BUF_INIT;
+    intent_key (name, 1, &(intent_name_t) { .owner = 1 });
+    bytes_t key = bytes_str ("h0"), intent_name = bytes_str (name);
+    value_t value = value_bytes (bytes_of (s_hash, sizeof s_hash - 1));
+    wire_request (&record, 2, OP_PUT, bytes_str (S_MAP), &key, &value, nullptr);
+    intent_write (&intent, &(intent_t) { .state = INTENT_PREPARED, .records = { 1, buf_bytes (&record) } });
+    value = value_bytes (buf_bytes (&intent));
+    wire_request (&change, 1, op, intent_map (), &intent_name, op == OP_PUT ? &value : nullptr, nullptr);
+    intent_exec (&tree, &(intent_under_t) {}, nullptr, &change, &(intent_list_t) {});
+    copies_ask (&s_copies, 0,
+                &(copies_ask_t) { OP_EXEC, WIRE_INTENT_MAP, name, .id = ++s_id, .tree = buf_bytes (&tree) });
+    copies_pump (&s_copies);
+    ck_assert_uint_eq (copies_reply (&s_copies, s_id)->status, ZGRID_OK);
+    buf_clear (&record);
+    buf_clear (&intent);
+    buf_clear (&change);
+    buf_clear (&tree);
+}
+
 TEST_CASE ("sweep", .teardown = s_teardown, .timeout = TEST_TIMEOUT);
 
 TEST (every_replica_gets_the_hashes_with_their_ttls)
@@ -159,6 +184,17 @@ TEST (the_report_waits_for_the_commit_and_is_repeated)
     s_expect_hashes (1, true);
     s_run (220);
     ck_assert_uint_eq (s_copies.asked[PEER_SWEPT], 2);
+}
+
+TEST (the_sweep_waits_for_a_transaction_that_was_prepared_earlier)
+{
+    s_open (0);
+    s_change_intent (OP_PUT);
+    s_raise_level ();
+    s_run (100);
+    ck_assert_uint_eq (s_copies.asked[PEER_SWEPT], 0);
+    s_change_intent (OP_DEL);
+    s_run_until_reported ();
 }
 
 TEST (a_new_primary_finishes_the_sweep)

@@ -74,6 +74,7 @@ TEST (the_separator_and_the_rows_above_the_data_are_found)
         { "\"Two\nlines\"\nkey,value\na,b\n", TABLE_HEADER_AUTO, ',', 3 },
         { "a1,\"x\ty\"\na2,\"z\t\"\n", TABLE_HEADER_NO, ',', 0 },
         { "greeting\thello, you\nno tab, here\n", TABLE_HEADER_NO, '\t', 0 },
+        { "user:1\tAnn\nuser:2\tBob\n", TABLE_HEADER_AUTO, '\t', 0 },
         { "key\tvalue\n", TABLE_HEADER_AUTO, '\t', 1 },
         { TABLE_DUMP_HEADER "\r\nk,\"\na\tb\nc\td\ne\tf\n\",,,\r\n", TABLE_HEADER_AUTO, ',', 1 },
     };
@@ -99,6 +100,8 @@ TEST (an_ambiguous_layout_is_rejected_with_the_option_that_settles_it)
         { "Planet,Moons\nMars,2\n", TABLE_HEADER_AUTO, "--header" },
         { "Country\t2023\nPeru\t1\n", TABLE_HEADER_AUTO, "--header" },
         { "ann\t1\n", TABLE_HEADER_AUTO, "--header" },
+        { "2023,2024\n17,19\n", TABLE_HEADER_AUTO, "--header" },
+        { "column1,column2\nuser1,Ann\nuser2,Bob\n", TABLE_HEADER_AUTO, "--header" },
         { "Exported,2024-03-01\nkey,value\na,b\n", TABLE_HEADER_AUTO, "--key-column" },
         { "name,\nann,1\nbob,2\n", TABLE_HEADER_YES, "--key-column" },
         { "a;1,5\nb;2,5\n", TABLE_HEADER_NO, "--separator" },

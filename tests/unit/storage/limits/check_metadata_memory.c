@@ -143,7 +143,8 @@ TEST_LOOP (a_restore_gets_an_allowance_only_if_its_fences_do_not_fit, 0, 2)
     ck_assert_uint_lt (s_used (), LIMIT + allowance + SLACK);
 }
 
-TEST (sessions_take_room_from_entries_but_are_not_refused)
+static void
+s_fill_with_sessions (void)
 {
     for (uint64_t client = 0; rig_stats (&s_rig).session_bytes < LIMIT + SLACK; client++) {
         uint8_t session[SESSION_SIZE] = { 0, 0, 0, 1 };
@@ -155,6 +156,22 @@ TEST (sessions_take_room_from_entries_but_are_not_refused)
         ck_assert (status == ZGRID_NOTFOUND || status == ZGRID_OK);
     }
     s_rig.moment.now += 100;
+}
+
+TEST (sessions_take_room_from_entries_but_are_not_refused)
+{
+    s_fill_with_sessions ();
     rig_pass (&s_rig, 300);
     ck_assert_uint_eq (s_repeat (OP_PUT, "{b}", "", 1), 0);
+}
+
+TEST (the_allowance_for_an_old_directory_covers_its_sessions)
+{
+    s_fill_with_sessions ();
+    bool has_granted = false;
+    for (uint32_t actor = 0; actor < s_rig.actors; actor++)
+        has_granted |= metadata_grant_allowances (s_rig.storage[actor]);
+    ck_assert (has_granted);
+    rig_pass (&s_rig, 300);
+    ck_assert_uint_eq (s_repeat (OP_PUT, "{b}", "", 1000), 1000);
 }
