@@ -50,18 +50,18 @@ s_get (const load_call_t *self, option_set_t flags)
     return s_call (self, OP_GET, value_nil (), (options_t) { .given = flags });
 }
 
-//  The ticket makes the PUT fail if the key was stored or deleted since. AP maps hand out none.
+//  The ticket makes the PUT fail if the key was stored or deleted since.
 static int
 s_store (const load_call_t *self, bytes_t value, uint64_t ticket)
 {
     const zgrid_options_t *given = self->given;
-    options_t options = { .given = ticket ? OPT_load | OPT_ifversion : OPT_nx,
+    options_t options = { .given = OPT_load | OPT_ifversion,
                           .ifversion = ticket,
                           .time = given->ttl_ms ? given->ttl_ms : given->expire_at_ms };
     if (options.time)
         options.given |= given->ttl_ms ? OPT_px : OPT_pxat;
     int status = s_call (self, OP_PUT, value_bytes (value), options);
-    if (status == ZGRID_MISMATCH || status == ZGRID_EXISTS) {
+    if (status == ZGRID_MISMATCH) {
         status = s_get (self, 0);
         if (status != ZGRID_NOTFOUND)
             return status;

@@ -55,7 +55,7 @@ class Load {
 
   async #store(data, ticket, times) {
     const reply = await this.#map.write('PUT', this.#key, data, { ...times, load: true, ifversion: ticket });
-    if (check(reply, S.EXISTS, S.MISMATCH).status === S.OK) return data;
+    if (check(reply, S.MISMATCH).status === S.OK) return data;
     const { status, value } = await this.#read();
     this.overtaken = status !== S.OK;
     return this.overtaken ? data : value;
