@@ -32,7 +32,7 @@ COMMANDS = {
     "queue push jobs a": "", "queue take empty": NEVER, "queue length empty": "^0$", "requeue empty": "^0$",
     "--map data scan": r"\A(key\d+\n){%d}\Z" % ENTRIES, "--map data size": "^%d$" % ENTRIES,
     "--map data dump --json": r'\A(\{"key".*\n){%d}' % ENTRIES, "--map unused destroy --yes": "^0$",
-    "--map loaded load {tmp}/../rows.tsv": "1 entr", "--map copy import redis://{other} --replace": "copied 1 key",
+    "--map loaded load --header no {tmp}/../rows.tsv": "1 entr", "--map copy import redis://{other} --replace": "copied 1 key",
     "mirror {other} data --replace": FOLLOWS,
     "--map data backup {tmp}/map --fast --verify": "%d entries" % ENTRIES,
     "backup {tmp}/all --fast --verify": r"\b2\d\d entries", "restore {tmp}/../saved": NEVER,

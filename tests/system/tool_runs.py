@@ -38,7 +38,8 @@ def refuses(node: Node, reason: str, *words: str, code: int) -> None:
 
 
 def fill(node: Node, name: str, count: int) -> None:
-    run(node, "--map", name, "load", "-", text="".join("key%d\t%s\n" % (number, "x" * 100) for number in range(count)))
+    run(node, "--map", name, "load", "-", "--header", "no",
+        text="".join("key%d\t%s\n" % (number, "x" * 100) for number in range(count)))
 
 
 def size(node: Node, name: str) -> int:
