@@ -681,6 +681,7 @@ function sentence(what, where) {
     'member quarantined': `${member} was quarantined because it is slow or its connections to other members fail`,
     'member leaving': `${member} is leaving the cluster`,
     'member forgotten': `${member} was removed from the cluster`,
+    'member unsupported': `Messages from ${member} are ignored, because ${text}`,
     failover: `${member} took over ${where} in a failover`,
     learner: `${member} started copying ${where}`,
     joined: `${member} is now in sync for ${where}`,
