@@ -6,6 +6,7 @@
 #include "data/old_formats/old_hash.h"
 #include "storage/commit/intents.h"
 #include "storage/commit/replicated_log.h"
+#include "storage/limits/storage_limits.h"
 #include "storage/writes/collection_call.h"
 #include "housekeeping_impl.h"
 
@@ -42,8 +43,18 @@ s_spend (hash_sweep_t *self, unsigned steps)
     self->steps -= steps < self->steps ? steps : self->steps;
 }
 
+//  A real hash takes more memory than the string. A cache evicts for that. Otherwise the sweep waits, and
+//  leaves a sixteenth of the node's limit to clients, whose old hashes keep working meanwhile.
+static bool
+s_has_room (storage_t *storage, const map_t *map)
+{
+    return storage_can_evict_later (storage, map)
+           || (storage_bytes_fit_reserve (storage, map, 0, RESERVE_NONE)
+               && limits_bytes_left (storage) >= (int64_t) (limits_most_bytes (storage) / 16));
+}
+
 //  Any command on such a string builds the whole hash, so HLEN serves. Storing it is not subject to the
-//  limits on memory and sizes, because the data is already there.
+//  limits on sizes, because the data is already there.
 static bool
 s_store_as_hash (op_context_t *call, uint64_t *version_p)
 {
@@ -105,7 +116,7 @@ s_visit_bucket (hash_sweep_t *self, const map_t *map, store_t *store)
     bool is_done = !keys.failed;
     mp_reader_t reader = mp_of (buf_bytes (&keys));
     for (bytes_t key; is_done && !mp_at_end (&reader) && mp_bytes (&reader, &key);)
-        is_done = s_convert (self, map_name (map), key);
+        is_done = s_has_room (self->storage, map) && s_convert (self, map_name (map), key);
     buf_clear (&keys);
     if (is_done)
         self->progress->position = next;

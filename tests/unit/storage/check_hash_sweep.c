@@ -7,6 +7,7 @@
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
+#include "storage/limits/storage_limits.h"
 #include "storage/maps/map.h"
 #include "storage/requests/call.h"
 
@@ -158,7 +159,7 @@ TEST (afterward_the_same_bytes_are_a_string)
     ck_assert_uint_eq (s_copies.asked[PEER_SWEPT], 1);
 }
 
-TEST (a_full_node_converts_everything)
+TEST (a_full_node_waits_for_room)
 {
     unsigned count = 0;
     s_open (1 << 19);
@@ -166,8 +167,26 @@ TEST (a_full_node_converts_everything)
         count++;
     ck_assert_uint_gt (count, 1000);
     s_raise_level ();
+    s_run (300);
+    ck_assert_uint_eq (s_copies.asked[PEER_SWEPT], 0);
+    ck_assert_int_gt (limits_bytes_left (s_copies.storage[0]), (1 << 19) / 20);
+    for (int member = 0; member < s_copies.count; member++)
+        storage_set_limits (s_copies.storage[member], &(memory_limits_t) { .bytes = 1 << 22 });
     s_run_until_reported ();
     s_expect_hashes (count, true);
+}
+
+TEST (a_full_cache_evicts_to_make_room)
+{
+    s_open (0);
+    for (int member = 0; member < s_copies.count; member++)
+        storage_set_limits (s_copies.storage[member],
+                            &(memory_limits_t) { .bytes = 1 << 19, .policy = MAP_POLICY_LRU });
+    for (unsigned number = 0; number < 10000; number++)
+        ck_assert_int_eq (s_put_hash (number), ZGRID_OK);
+    ck_assert (!s_entry (0, "h1"));
+    s_raise_level ();
+    s_run_until_reported ();
 }
 
 TEST (the_report_waits_for_the_commit_and_is_repeated)

@@ -81,7 +81,8 @@ s_print (json_t *tree)
     else if (level < known)
         puts ("upgrade the members that do not support a newer level, one at a time");
     else if (cluster_number (tree, "converting"))
-        puts ("the members are converting data in an old format; this needs every partition to be available");
+        puts ("the members are converting data in an old format; this waits while a partition is "
+              "unavailable, or less than a sixteenth of memory.limit is free");
     else
         puts ("nothing to do");
 }
@@ -151,8 +152,10 @@ s_finish (tool_t *self)
         s_survey_t survey = s_survey (tree);
         json_decref (tree);
         bool late = progress_now () >= until;
-        if (!survey.upgrading)
+        if (!survey.upgrading) {
+            cluster_await_conversion (self);
             return cluster_carry_out (self, words, 2);
+        }
         if (*survey.behind || (*survey.silent && late))
             return s_refuse (self, &survey);
         if (*survey.silent)

@@ -8,7 +8,7 @@
 
 #define UNSWEPT_HASH_FIRST_BYTE 0xff
 #define UNSWEPT_HASH_REFUSAL                                                                                 \
-    "this string would be mistaken for a hash until the upgrade is finished; run `zgrid upgrade finish`"
+    "this string would be mistaken for a hash until the upgrade is complete; see `zgrid upgrade`"
 
 [[nodiscard]] bool
 unswept_hash_matches (bytes_t value);
