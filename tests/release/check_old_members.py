@@ -6,6 +6,9 @@ The previous release's server plays the old members, because it keeps the format
 
 SPDX-License-Identifier: MPL-2.0
 """
+import signal
+import threading
+
 from releases import build_previous, file_states
 from fixture_servers import Servers
 from stored_fixtures import expect_version_after_start, finish_upgrade, read_fixtures, verify_contents
@@ -38,6 +41,9 @@ def scenario() -> None:
 
         for name in "n2", "n3":  # The last old member counts even without a quorum
             cluster.nodes[name].kill()
+        stalled = cluster.nodes["n1"].process  # It also counts if it answers late
+        stalled.send_signal(signal.SIGSTOP)
+        threading.Timer(5, stalled.send_signal, [signal.SIGCONT]).start()
         expect_exit(cluster, "n2")
 
         cluster.kill_all()

@@ -92,9 +92,9 @@ cluster_identity_explain (const cluster_id_t *self, const cluster_id_t *other, c
 {
     if (s_is_too_old (other))
         snprintf (text, CLUSTER_MISMATCH_SIZE,
-                  "the cluster at %.100s is too old; upgrade it to format level %d, or use the client or "
-                  "zgrid tool of its own release",
-                  endpoint, VIEW_LEVEL_OLDEST);
+                  "the cluster at %.100s is too old; stop all members and start the new release on each, or "
+                  "use the client or zgrid tool of its own release",
+                  endpoint);
     else
         snprintf (text, CLUSTER_MISMATCH_SIZE,
                   "expected the cluster \"%s\", but %.100s belongs to the cluster \"%s\"", self->name,
