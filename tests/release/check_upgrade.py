@@ -5,6 +5,7 @@ programs and clients of each release work with the other's servers.
 
 SPDX-License-Identifier: MPL-2.0
 """
+import base64
 import json
 import os
 import subprocess
@@ -56,6 +57,10 @@ def try_programs():
         run(BUILD, "zgrid", "-s", new, "--map", "copy", "load", "-", data=dump)
         copy = run(BUILD, "zgrid", "-s", new, "--map", "copy", "dump")
         check(sorted(copy.splitlines()) == sorted(dump.splitlines()) and len(dump) > 3000, "the dump has changed")
+        marked = json.dumps({"key": "k", "type": "string", "value64": base64.b64encode(HASHES.LOOKALIKE).decode()})
+        done = subprocess.run([os.path.join(BUILD, "zgrid"), "-s", old, "load", "-"], input=marked, text=True,
+                              capture_output=True, timeout=60, check=False)
+        check(done.returncode != 0 and "mistaken for a hash" in done.stderr, f"an old server got a marked string: {done}")
         run(os.path.join(OLD, ".libs"), "zgrid-bench", "--embedded", "--seconds", "1",
             env={"LD_LIBRARY_PATH": os.path.join(os.path.abspath(BUILD), ".libs")})
         check(PREVIOUS.encode() in run(BUILD, "zgrid", "-s", old, "members"), "the tool does not show an old server's release")

@@ -61,10 +61,10 @@ SAME = [
 ]
 #  What is refused: the file, and the line and cause that are told. What else is in it may be loaded
 TOLD = [
-    (TABLE.encode("latin-1"), 3, "character encoding"),
-    (windows(TABLE).encode("latin-1"), 3, "character encoding"),
+    (TABLE.encode("latin-1"), 3, "not valid UTF-8"),
+    (windows(TABLE).encode("latin-1"), 3, "not valid UTF-8"),
     (LINES.encode("latin-1"), 2, "save the file as UTF-8"),
-    (TABLE.replace("\n", "\r").encode("mac_roman"), 3, "character encoding"),
+    (TABLE.replace("\n", "\r").encode("mac_roman"), 3, "not valid UTF-8"),
     (TABLE.encode("utf-16")[:-3], 3, "in the middle of a character"),
     (b"key\tvalue\r\n\tAnna\r\n", 2, "key before the tab"),
     (CSV.encode("cp1252"), 3, "--encoding windows-1252"),
@@ -140,6 +140,7 @@ def check_told(endpoint):
             done = tool(endpoint, "--map", name, "load", path)
             first = next(line for line in done.stderr.decode().splitlines() if "header row" not in line)
             assert done.returncode == 6 and first.startswith("%s:%d: " % (path, line)) and cause in first, (data, first)
+            assert (b"rest of the file was not loaded" in done.stderr) == ("middle of a character" in cause), done.stderr
             wrong = {key: value for key, value in entries(endpoint, name).items()
                      if (key, value) not in (*CLEAN.items(), (b"city", b"x"))}
             assert not wrong, (data, wrong)

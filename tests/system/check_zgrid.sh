@@ -339,7 +339,7 @@ is "an ambiguous table: cause" 1 "$(grep -c ':1: the value is quoted' "$folder/e
 run tool --map odd load --header no --quotes remove "$folder/odd.txt"
 is "a third column" 1 "$(grep -c ':3: more than two' "$folder/err")"
 run tool --map odd load --header no --quotes remove --format tsv "$folder/odd.txt"
-is "another encoding" 1 "$(grep -c ':4: unknown character encoding' "$folder/err")"
+is "another encoding" 1 "$(grep -c ':4: the text is not valid UTF-8' "$folder/err")"
 does 0 "a, b" --map odd get k
 does 0 'a "b"' --map odd get l
 run tool --map odd load --header no --quotes keep "$folder/odd.txt"

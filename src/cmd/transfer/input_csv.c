@@ -70,11 +70,11 @@ input_entry_from_row (input_entry_t *self, input_table_t *table)
         self->value = (zgrid_bytes_t) { table->json.data, table->json.size };
         return table->json.failed ? "out of memory" : NULL;
     }
-    bool is_marked = s_cell (table, columns->value64).size
-                     && bytes_is (s_cell (table, columns->value), INPUT_STRING_MARK);
-    error = s_read_bytes (table, "value", is_marked ? TABLE_NONE : columns->value, columns->value64,
+    self->is_marked = s_cell (table, columns->value64).size
+                      && bytes_is (s_cell (table, columns->value), INPUT_STRING_MARK);
+    error = s_read_bytes (table, "value", self->is_marked ? TABLE_NONE : columns->value, columns->value64,
                           &self->value, &self->own_value);
-    if (!error && !is_marked)
+    if (!error && !self->is_marked)
         error = input_entry_convert_old_hash (self);
     bytes_t ttl = text_trim (s_cell (table, columns->ttl));
     return error || ttl.size == 0 ? error : input_entry_set_ttl (self, ttl);

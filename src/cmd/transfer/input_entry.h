@@ -15,7 +15,7 @@ typedef enum {
 } quotes_t;
 
 #define INPUT_UNKNOWN_ENCODING                                                                               \
-    "unknown character encoding; save the file as UTF-8, or name its encoding, as in --encoding windows-1252"
+    "the text is not valid UTF-8; save the file as UTF-8, or name its encoding, as in --encoding windows-1252"
 
 //  Marks a string that only looks like an old hash. It is the field `type` in JSON, and in CSV the cell
 //  `value` beside `value64`.
@@ -25,6 +25,7 @@ typedef struct {
     zgrid_bytes_t key, value;
     uint64_t ttl_ms; // 0 if there is none
     bool blank;      // The line holds no entry
+    bool is_marked;  // The value has INPUT_STRING_MARK
     //  For a collection, the value holds its elements
     copy_type_t type;
     uint32_t part; // From 1 if the collection spans several lines, and otherwise 0
@@ -46,45 +47,45 @@ typedef struct {
 
 //  True if the text starts like JSON Lines, or like JSON that was meant as such.
 bool
-    input_entry_is_json (bytes_t text);
+input_entry_is_json (bytes_t text);
 
 //  Each parser fills in an entry that is all zeros. It returns NULL, or an error that is valid until the next
 //  call. Clear the entry in both cases.
 const char *
-    input_entry_from_json (input_entry_t *self, const table_options_t *options, bytes_t line);
+input_entry_from_json (input_entry_t *self, const table_options_t *options, bytes_t line);
 const char *
-    input_entry_from_tsv (input_entry_t *self, quotes_t quotes, bool tabs_in_values, zgrid_bytes_t line);
+input_entry_from_tsv (input_entry_t *self, quotes_t quotes, bool tabs_in_values, zgrid_bytes_t line);
 const char *
-    input_entry_from_row (input_entry_t *self, input_table_t *table);
+input_entry_from_row (input_entry_t *self, input_table_t *table);
 
 //  Returns an error if only the user can say what a tab-separated line means, and otherwise nullptr.
 const char *
-    input_entry_tsv_ambiguity (quotes_t quotes, bool tabs_in_values, bytes_t line);
+input_entry_tsv_ambiguity (quotes_t quotes, bool tabs_in_values, bytes_t line);
 
 //  Reads the fields of a collection from `json`, and adds their number to *fields. Returns NULL or an error.
 const char *
-    input_entry_read_collection (input_entry_t *self, size_t *fields);
+input_entry_read_collection (input_entry_t *self, size_t *fields);
 
 //  Formats an error for a parser to return.
 const char *
-    input_entry_error (const char *format, ...) __attribute__ ((format (printf, 1, 2)));
+input_entry_error (const char *format, ...) __attribute__ ((format (printf, 1, 2)));
 
 //  Sets the TTL from the number in a ttl_ms field. Returns NULL or an error.
 const char *
-    input_entry_set_ttl (input_entry_t *self, bytes_t number);
+input_entry_set_ttl (input_entry_t *self, bytes_t number);
 
 //  Decodes the field `name`64 into new memory. Returns NULL or an error.
 const char *
-    input_entry_decode (const char *name, bytes_t base64, zgrid_bytes_t *bytes, void **own);
+input_entry_decode (const char *name, bytes_t base64, zgrid_bytes_t *bytes, void **own);
 
 //  Older dumps hold some hashes as strings (data/old_formats/old_hash.h). Call this for a value from a dump
 //  unless it is marked with INPUT_STRING_MARK. Returns NULL or an error.
 const char *
-    input_entry_convert_old_hash (input_entry_t *self);
+input_entry_convert_old_hash (input_entry_t *self);
 
 void
-    input_entry_clear (input_entry_t *self);
+input_entry_clear (input_entry_t *self);
 void
-    input_table_clear (input_table_t *self);
+input_table_clear (input_table_t *self);
 
 #endif

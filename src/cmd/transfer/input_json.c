@@ -94,10 +94,12 @@ s_read_standard_field (input_entry_t *self, bytes_t line, const char *name, cons
     if (text && encoded)
         return input_entry_error ("%s and %s cannot be used together", name, name64);
     if (!text && !encoded)
-        return input_entry_error ("missing field: expected %s or %s%s", name, name64,
-                                  bytes == &self->key ? "; use --key-column to choose another field"
-                                  : json_object_get (self->json, "type") ? ", or elements for a collection"
-                                                                         : "");
+        return input_entry_error (
+            "missing field: expected %s or %s%s", name, name64,
+            bytes == &self->key
+                ? "; use --key-column to choose another field, or see IMPORT FORMATS in `man zgrid`"
+            : json_object_get (self->json, "type") ? ", or elements for a collection"
+                                                   : "");
     if (text)
         return s_read_field (self, line, name, bytes);
     if (!json_is_string (encoded))
@@ -114,7 +116,8 @@ s_advice (bytes_t line)
     if (!utf8_is_valid (line))
         return "; save the file as UTF-8, or name its encoding with --encoding";
     if (*line.data == '[' || last == '[' || last == ',' || last == '{')
-        return "; put one entry on each line, without commas (jq -c '.[]' converts an array)";
+        return "; put one entry on each line, without commas (jq -c '.[]' converts an array; for an "
+               "object, see IMPORT FORMATS in `man zgrid`)";
     return "";
 }
 
@@ -133,12 +136,12 @@ s_read_fields (input_entry_t *self, const table_options_t *options, bytes_t line
     json_t *ttl = json_object_get (self->json, "ttl_ms");
     bool is_collection = !value && json_object_get (self->json, "elements");
     const char *type = json_string_value (json_object_get (self->json, "type"));
-    bool is_marked = !is_collection && type && strcmp (type, INPUT_STRING_MARK) == 0;
-    size_t fields = 1u + !is_collection + (ttl != NULL) + is_marked;
+    self->is_marked = !is_collection && type && strcmp (type, INPUT_STRING_MARK) == 0;
+    size_t fields = 1u + !is_collection + (ttl != NULL) + self->is_marked;
     error = is_collection ? input_entry_read_collection (self, &fields)
             : value       ? s_read_field (self, line, value, &self->value)
                     : s_read_standard_field (self, line, "value", "value64", &self->value, &self->own_value);
-    if (!error && !is_collection && !is_marked)
+    if (!error && !is_collection && !self->is_marked)
         error = input_entry_convert_old_hash (self);
     if (!error && ttl)
         error = self->more ? "ttl_ms belongs on the last line of a collection"

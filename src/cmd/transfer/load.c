@@ -12,7 +12,9 @@
 #include "base/text/text.h"
 #include "cmd/zgrid/command_line/commands.h"
 #include "cmd/zgrid/command_line/input_lines.h"
+#include "cmd/zgrid/queries/cluster.h"
 #include "cmd/zgrid/terminal/progress.h"
+#include "data/collections/unswept_hash.h"
 #include "host/clocks.h"
 #include "input_entry.h"
 #include "target.h"
@@ -47,7 +49,8 @@ typedef struct {
     uint64_t outcomes, unanswered; // Since the last look at them
     copy_target_t target;          // Its limits are read for the first collection
     copy_error_t error;
-    const char *refusal; // Why the map cannot hold collections, or NULL
+    bool takes_any_string; // The cluster is known to have converted its old hashes
+    const char *refusal;   // Why the map cannot hold collections, or NULL
     //  The collection whose next part is expected
     struct {
         buf_t key;
@@ -211,6 +214,21 @@ s_store_collection (load_t *self, const input_entry_t *entry)
     self->pending.failed = entry->more && target->discards_pages;
 }
 
+//  Until its upgrade is complete, a cluster would take a string that only looks like an old hash for one.
+static void
+s_store_marked_string (load_t *self, const input_entry_t *entry)
+{
+    if (!self->takes_any_string) {
+        int status;
+        json_auto_t *tree = cluster_fetch_current (self->tool->client, self->tool->map, &status);
+        self->takes_any_string = !tree || !cluster_has_old_hashes (tree);
+    }
+    if (self->takes_any_string)
+        s_store (self, entry);
+    else
+        s_refuse (self, self->line, ZGRID_MALFORMED, UNSWEPT_HASH_REFUSAL);
+}
+
 //  Stores the entry or reports the error, and clears the entry.
 static void
 s_accept (load_t *self, input_entry_t *entry, const char *error)
@@ -222,7 +240,7 @@ s_accept (load_t *self, input_entry_t *entry, const char *error)
         s_store_collection (self, entry);
     else if (!entry->blank) {
         s_end_pending (self);
-        s_store (self, entry);
+        (entry->is_marked ? s_store_marked_string : s_store) (self, entry);
     }
     input_entry_clear (entry);
 }
@@ -466,8 +484,9 @@ s_examine_text (const load_t *self, bytes_t text)
     uint64_t line = 1;
     for (const uint8_t *at = text.data; at < nul; at++)
         line += *at == '\n';
-    return s_refuse_file (self, line,
-                          bytes_str (TEXT_INPUT_NUL ", or name its encoding, as in --encoding UTF-16LE"));
+    return s_refuse_file (
+        self, line,
+        bytes_str (TEXT_INPUT_NUL ", or name its encoding, as in --encoding UTF-16LE or UTF-16BE"));
 }
 
 //  Detects the format and skips everything above the entries. Returns false if the user has to decide.
@@ -533,6 +552,7 @@ s_load (load_t *self)
         tool_complain (self->tool, "%s: %s", self->file, strerror (errno));
     if (self->lines.wrong) {
         s_report (self, self->lines.number + 1, ZGRID_MALFORMED, self->lines.wrong);
+        s_note (self, self->lines.number + 1, "the rest of the file was not loaded");
         self->wrong++;
     }
     if (!self->stopped)

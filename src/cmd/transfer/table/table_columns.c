@@ -127,9 +127,8 @@ table_columns_select (table_columns_t *self, const table_layout_t *layout, const
     *self = (table_columns_t) { TABLE_NONE, TABLE_NONE, TABLE_NONE, TABLE_NONE, TABLE_NONE, false, false, 0 };
     self->whole_row = options->value_column && strcmp (options->value_column, TABLE_WHOLE_ROW) == 0;
     if (layout->has_header && !utf8_is_valid (buf_bytes (&layout->first.text)))
-        return text_fail (error,
-                          "the header has an unknown character encoding; save the file as UTF-8, or name its "
-                          "encoding, as in --encoding windows-1252");
+        return text_fail (error, "the header is not valid UTF-8; save the file as UTF-8, or name its "
+                                 "encoding, as in --encoding windows-1252");
     if (!s_resolve (layout, self->whole_row ? NULL : options->value_column, &self->value, error)
         || !s_use_standard_names (self, layout, options, error))
         return false;

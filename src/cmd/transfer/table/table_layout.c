@@ -6,7 +6,8 @@
 #include "base/text/text_input.h"
 
 #define S_SAMPLE_ROWS 100
-#define S_TITLE_ROWS 20 // The header must be among this many rows
+#define S_TITLE_ROWS 20   // The header must be among this many rows
+#define S_PREAMBLE_ROWS 6 // Of those, this many may be as wide as the table
 
 //  The first rows of a file, without the blank ones.
 typedef struct {
@@ -68,6 +69,13 @@ s_has_name (const csv_row_t *row, const char *name)
     return table_find_name (row, name, 0) != TABLE_NONE;
 }
 
+static bool
+s_has_standard_names (const csv_row_t *row)
+{
+    return (s_has_name (row, "key") || s_has_name (row, "key64"))
+           && (s_has_name (row, "value") || s_has_name (row, "value64"));
+}
+
 //  True if the value of --key-column or --value-column is a name, which implies that there is a header.
 static bool
 s_is_name (const char *column)
@@ -97,10 +105,24 @@ s_find_named_header (const s_sample_t *self, const table_options_t *options)
         if (csv_count (&self->rows[row]) > 1 && s_has_name (&self->rows[row], name))
             return row;
     size_t top = s_skip_titles (self);
-    const csv_row_t *row = &self->rows[top];
-    bool standard = (s_has_name (row, "key") || s_has_name (row, "key64"))
-                    && (s_has_name (row, "value") || s_has_name (row, "value64"));
-    return standard ? top : TABLE_NONE;
+    if (s_has_standard_names (&self->rows[top]))
+        return top;
+    //  A title may contain the separator, so an empty line must set it apart.
+    for (size_t row = top + 1; row < self->count && row < S_TITLE_ROWS; row++)
+        if (self->places[row].after_blank && s_has_standard_names (&self->rows[row]))
+            return row;
+    return TABLE_NONE;
+}
+
+//  True if the structure suggests that the header comes later than this row, which would then be a title.
+static bool
+s_may_be_title (const s_sample_t *self, size_t row)
+{
+    for (size_t below = row + 1; below < self->count && below <= row + S_PREAMBLE_ROWS; below++)
+        if ((below == row + 1 && self->places[below].after_blank)
+            || s_has_standard_names (&self->rows[below]))
+            return true;
+    return false;
 }
 
 //  Returns a key without the number at its end, or nothing if it has no such number.
@@ -118,7 +140,7 @@ s_numbered_prefix (const csv_row_t *row)
 static bool
 s_starts_with_series (const s_sample_t *self)
 {
-    if (self->count < 2 || csv_width (&self->rows[0]) < 2)
+    if (self->count < 2 || csv_width (&self->rows[0]) < 2 || s_may_be_title (self, 0))
         return false;
     bytes_t prefix = s_numbered_prefix (&self->rows[0]);
     return prefix.size && bytes_equal (prefix, s_numbered_prefix (&self->rows[1]));
@@ -145,6 +167,9 @@ s_find_header (const s_sample_t *self, const table_options_t *options, size_t *r
         return nullptr; // table_columns_select reports the unknown name, and lists the columns
     //  A spreadsheet pads a title with empty cells, so it looks like a header with unnamed columns
     bool is_padded = *row > 0 && csv_count (&self->rows[*row - 1]) > 1 && !self->places[*row].after_blank;
+    if (s_may_be_title (self, *row))
+        return "cannot tell whether this row is a title; name one of the header's columns with --key-column, "
+               "or use --header no if there is neither a title nor a header";
     if (options->header == TABLE_HEADER_AUTO)
         return "cannot tell whether this row names the columns; use --header yes to skip it, or --header no "
                "to load it (if the header is further down, name one of its columns with --key-column)";
@@ -332,3 +357,4 @@ table_layout_clear (table_layout_t *self)
 {
     csv_clear (&self->first);
 }
+#define S_PREAMBLE_ROWS 6 // Of those, this many may be as wide as the table
