@@ -8,10 +8,20 @@
 #include "redis/connection/command_order.h"
 #include "redis/connection/upstream.h"
 #include "redis/scripting/script_runner.h"
+#include "protocol/refusal.h"
 #include "protocol/slot.h"
 
+static const struct {
+    refusal_t reason;
+    const char *text, *reply;
+} s_refusals[] = {
+    { REFUSAL_NONE, nullptr, "-" REDIS_CLUSTERDOWN "\r\n" },
+    { REFUSAL_MIN_SYNC, "below min_sync", "-NOREPLICAS Writes are rejected: below min_sync\r\n" },
+    { REFUSAL_DISK, "the disk is full", "-MISCONF Writes are rejected: the disk is full\r\n" },
+};
+
 static redis_rig_t s_rig;
-static const char *s_reason;   // The error text of the replies; may be NULL
+static unsigned s_refusal;     // The number in s_refusals of the error that the replies have
 static const char *s_busy_key; // Requests for it get BUSY; may be NULL
 static const char *s_late_key; // Requests for it get TIMEOUT; may be NULL
 static const char *s_lost_key; // Requests for it get no reply; may be NULL
@@ -68,7 +78,8 @@ s_tear_down (void)
 {
     redis_rig_close (&s_rig);
     buf_clear (&s_keys);
-    s_reason = s_late_key = s_lost_key = NULL;
+    s_late_key = s_lost_key = NULL;
+    s_refusal = 0;
 }
 
 //  Commands end with a semicolon.
@@ -103,8 +114,9 @@ s_round (unsigned status)
             buf_add (&s_keys, request.key.data, request.key.size);
             if (s_lost_key && bytes_is (request.key, s_lost_key))
                 continue;
-            if (status != ZGRID_OK && s_reason)
-                wire_reply_error (&replies, request.id, status, s_reason);
+            if (status != ZGRID_OK && s_refusal)
+                refusal_reply (&replies, request.id, status, s_refusals[s_refusal].reason,
+                               s_refusals[s_refusal].text);
             else if (s_busy_key && bytes_is (request.key, s_busy_key))
                 wire_reply_error (&replies, request.id, ZGRID_BUSY, "the queue is full");
             else if (s_late_key && bytes_is (request.key, s_late_key))
@@ -289,12 +301,6 @@ s_count_replies (const char *text)
     return count;
 }
 
-static const char *const s_refusals[][2] = {
-    { NULL, "-" REDIS_CLUSTERDOWN "\r\n" },
-    { "below min_sync", "-NOREPLICAS Writes are rejected: below min_sync\r\n" },
-    { "the disk is full", "-MISCONF Writes are rejected: the disk is full\r\n" },
-};
-
 //  The first round is refused.
 static const struct {
     const char *commands, *rounds;
@@ -314,11 +320,11 @@ static const struct {
 TEST_LOOP (a_refusal_cancels_what_would_announce_its_data, 0,
            3 * sizeof s_refused_pipelines / sizeof s_refused_pipelines[0])
 {
-    s_reason = s_refusals[_i % 3][0];
+    s_refusal = (unsigned) _i % 3;
     s_type (s_refused_pipelines[_i / 3].commands);
     s_round (ZGRID_UNAVAILABLE);
     s_expect_rounds (s_refused_pipelines[_i / 3].rounds);
-    ck_assert_uint_eq (s_count_replies (s_refusals[_i % 3][1]), s_refused_pipelines[_i / 3].errors);
+    ck_assert_uint_eq (s_count_replies (s_refusals[_i % 3].reply), s_refused_pipelines[_i / 3].errors);
 }
 
 #define S_STORE "EVAL \"redis.call('SET', KEYS[1], 1)\" 1 a;"
@@ -330,7 +336,7 @@ static const char *const s_overlapping[] = { "ZADD a 1 a;LPUSH b a;", S_STORE S_
 static void
 s_foretell (unsigned refusal)
 {
-    s_reason = s_refusals[refusal][0];
+    s_refusal = refusal;
     if (refusal < 2) {
         s_set_replicas ((uint8_t) refusal, (uint8_t) (refusal + 1));
         return;
@@ -356,7 +362,7 @@ TEST_LOOP (nothing_is_announced_during_a_write_that_will_be_refused, 0, 3 * 2)
     s_foretell (_i % 3);
     ck_assert_uint_eq (s_refuse_first_round (s_overlapping[_i / 3]), 1);
     ck_assert (!s_round (ZGRID_OK));
-    ck_assert_uint_eq (s_count_replies (s_refusals[_i % 3][1]), 2);
+    ck_assert_uint_eq (s_count_replies (s_refusals[_i % 3].reply), 2);
 }
 
 TEST_LOOP (pushes_and_scripts_overlap_again_after_the_fault, 0, 3 * 2)
@@ -401,11 +407,11 @@ TEST_LOOP (a_refusal_cancels_pushes_under_a_total_order, 0, 2)
         s_rig.gateway->context.config.routers = s_rig.gateway->context.config.actors = 16;
     } else
         s_rig.gateway->context.config.strict_order = true;
-    s_reason = s_refusals[2][0];
+    s_refusal = 2;
     s_type ("SADD a 1;LPUSH b a;DEL a;");
     s_round (ZGRID_UNAVAILABLE);
     s_expect_rounds ("a|a|");
-    ck_assert_uint_eq (s_count_replies (s_refusals[2][1]), 2);
+    ck_assert_uint_eq (s_count_replies (s_refusals[2].reply), 2);
 }
 
 TEST (another_error_cancels_nothing)
