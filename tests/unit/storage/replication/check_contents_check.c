@@ -456,7 +456,8 @@ TEST (truncated_batches_are_rejected)
 {
     const uint32_t words[7] = { 4, 1 }; // One group, with a name of four bytes and one fingerprint
     s_open (S_REBUILT, true);
-    for (size_t size = 1; size <= sizeof words; size++) {
+    const size_t whole = sizeof words;
+    for (size_t size = 1; size <= whole; size++) {
         const peer_message_t *message = PEER_MESSAGE (FINGERPRINTS, .epoch = copies_part (&s_copies)->epoch,
                                                       .batch = bytes_of (words, size));
         ck_assert_int_eq (contents_check_receive (s_copies.storage[0], 2, message, s_copies.now),
