@@ -22,55 +22,95 @@ GROUP_LONG = \
 #  The step `variants` has slow scenarios for features that also have a test in the default run.
 GROUP_VARIANTS = \
     tests/redis/check_redis_backlog.py \
-    tests/system/check_changed_limits.py \
     tests/redis/check_redis_bit_failures.py \
     tests/redis/check_redis_full_queue.py \
+    tests/redis/check_redis_go.py \
     tests/redis/check_redis_in_place.py \
+    tests/redis/check_redis_ioredis.py \
     tests/redis/check_redis_isolation.py \
+    tests/redis/check_redis_load.py \
+    tests/redis/check_redis_message_order.py \
+    tests/redis/check_redis_migration.py \
     tests/redis/check_redis_mirror_changes.py \
     tests/redis/check_redis_node_redis.py \
     tests/redis/check_redis_one_partition.py \
+    tests/redis/check_redis_order.py \
+    tests/redis/check_redis_oversize.py \
     tests/redis/check_redis_queue_kills.py \
     tests/redis/check_redis_recipes.py \
+    tests/redis/check_redis_rolling_restart.py \
     tests/redis/check_redis_routes.py \
     tests/redis/check_redis_script_pipelines.py \
     tests/redis/check_redis_sentinel_apps.py \
     tests/redis/check_redis_sentinel_growth.py \
+    tests/redis/check_redis_sentinel_judge.py \
     tests/redis/check_redis_stream_kills.py \
     tests/redis/check_redis_sums.py \
+    tests/redis/check_redis_ttl_routes.py \
+    tests/redis/check_redis_volatile.py \
     tests/redis/check_redis_working_memory.py \
+    tests/redis/check_redis_wrong_clock.py \
+    tests/system/check_ap_migration.py \
     tests/system/check_application.py \
+    tests/system/check_backup_moment.py \
     tests/system/check_bank.py \
+    tests/system/check_blocked_ports.py \
+    tests/system/check_bursts.py \
     tests/system/check_c_library_build.sh \
     tests/system/check_c_order.py \
+    tests/system/check_changed_limits.py \
     tests/system/check_churn.py \
     tests/system/check_client_outage.py \
     tests/system/check_client_service.py \
+    tests/system/check_cluster_create.py \
+    tests/system/check_cluster_flood.py \
     tests/system/check_cluster_kill_two.py \
+    tests/system/check_cluster_memory.py \
     tests/system/check_cluster_progress.py \
     tests/system/check_cluster_scan.py \
+    tests/system/check_cluster_script.py \
+    tests/system/check_cluster_settings.py \
+    tests/system/check_cluster_start.py \
     tests/system/check_conformance.py \
     tests/system/check_contention_hint.py \
+    tests/system/check_dead_letters.py \
     tests/system/check_default_threads.py \
+    tests/system/check_disk_failures.py \
     tests/system/check_distant_members.py \
-    tests/system/check_exactly_once.py \
     tests/system/check_fence_expiry.py \
+    tests/system/check_five_lines.py \
     tests/system/check_keys_on.py \
+    tests/system/check_large_evictions.py \
+    tests/system/check_large_pops.py \
+    tests/system/check_large_values.py \
+    tests/system/check_lock_supervisor.py \
+    tests/system/check_many_cores.py \
     tests/system/check_many_fences.py \
     tests/system/check_moves_grow.py \
     tests/system/check_moves_odd.py \
     tests/system/check_network_clients.py \
+    tests/system/check_network_members.py \
     tests/system/check_network_names.py \
+    tests/system/check_old_values.py \
+    tests/system/check_promise_judge.py \
+    tests/system/check_registry.py \
     tests/system/check_remote_tool.py \
+    tests/system/check_repeated_commands.py \
+    tests/system/check_returning_members.py \
     tests/system/check_sessions.py \
     tests/system/check_slow_member.py \
+    tests/system/check_storage_damage.py \
+    tests/system/check_storage_disks.py \
     tests/system/check_storage_numbers.py \
     tests/system/check_storage_power_cluster.py \
     tests/system/check_storage_power_later.py \
     tests/system/check_storage_space.py \
     tests/system/check_stuck_threads.py \
     tests/system/check_tools_in_between.py \
+    tests/system/check_unavailable.py \
     tests/system/check_watch_cost.py \
+    tests/system/check_whole_commits.py \
+    tests/system/check_write_faults.py \
     tests/system/check_zeromq.py
 
 #  The step `upgrades` has the upgrades from the previous release that the default run leaves out.
@@ -89,7 +129,7 @@ GROUP_STRICT_ALL = $(GROUP_STRICT) \
 
 #  -------------------------------------------------------------------------------------------------------------
 #  The default run has each of the other tests in one build: single-threaded unit tests under ASan and UBSan,
-#  and the rest in the plain build. The next two lists are the exceptions.
+#  and the rest in the plain build. The next two lists are the exceptions, and THREADED_TESTS also run under TSan.
 
 DEFAULT_TESTS = $(filter-out $(GROUP_LONG) $(GROUP_VARIANTS) $(GROUP_UPGRADES) $(GROUP_MUTANTS) $(APPLICATION_TESTS),$(TESTS))
 
@@ -99,10 +139,13 @@ SLOW_WHEN_SANITIZED = \
     tests/unit/%/check_cmd_multi \
     tests/unit/%/check_collection \
     tests/unit/%/check_consensus \
+    tests/unit/%/check_contents_check \
     tests/unit/%/check_coordinator \
     tests/unit/%/check_evaluation \
+    tests/unit/%/check_followed_maps \
     tests/unit/%/check_house \
     tests/unit/%/check_journal_faults \
+    tests/unit/%/check_large_writes \
     tests/unit/%/check_limits \
     tests/unit/%/check_model \
     tests/unit/%/check_op_collection \
