@@ -93,7 +93,7 @@ cluster_identity_explain (const cluster_id_t *self, const cluster_id_t *other, c
     if (s_is_too_old (other))
         snprintf (text, CLUSTER_MISMATCH_SIZE,
                   "the cluster at %.100s is too old; stop all members and start the new release on each, or "
-                  "use the client or zgrid tool of its own release",
+                  "use the client or zgrid tool of the old release",
                   endpoint);
     else
         snprintf (text, CLUSTER_MISMATCH_SIZE,

@@ -89,7 +89,7 @@ s_skip_kept (source_t *self, source_node_t *node)
            && (token.type == TOKEN_STRING
                || copy_fail (self->config.error, ZGRID_BADOP,
                              "the source is a zgrid server that rejects CLIENT SKIP-KEPT, so it is too old; "
-                             "upgrade it, or copy its data with the zgrid tool of its own release"));
+                             "upgrade it, or copy its data with the zgrid tool of that release"));
 }
 
 static bool

@@ -108,8 +108,8 @@ peer_encode (buf_t *out, const peer_message_t *message)
         count = s_write_##layout (out, &message->layout);                                                    \
         break;
 #include "peer.def"
-    default:
-        break;
+        default:
+            break;
     }
     //  An array of up to 15 elements has its length in the low bits of its first byte.
     assert (count < 15);
@@ -157,8 +157,8 @@ peer_decode (mp_reader_t *reader, peer_type_t type, uint32_t count, peer_message
         complete = s_read_##layout (&in, &message->layout);                                                  \
         break;
 #include "peer.def"
-    default: // An unknown type is incomplete
-        break;
+        default: // An unknown type is incomplete
+            break;
     }
     if (complete) {
         *reader = in.reader;
