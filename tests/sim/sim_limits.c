@@ -71,22 +71,26 @@ limits_side_start (sim_t *sim)
 //  Failed allocations
 
 static uint64_t s_first_failure; // As for mem_fail_at; 0: there is no shortage
-static bool s_fails_once;        // The next allocation fails at a replica that has most of a large entry
+static bool s_must_discard;      // Allocations fail at a replica that has acknowledged part of a large entry
+static const storage_t *s_short; // That replica, during a shortage
 
-static bool
-s_has_many_parts (const storage_t *storage)
+//  Returns the replica that is collecting the parts of a large entry, or nullptr.
+static const replica_following_t *
+s_collector (const storage_t *storage)
 {
     for (uint32_t local = 0; local < storage->local_partitions; local++)
-        if (storage->partitions[local].following->partial.size > S_VALUE_HIGH / 2)
-            return true;
-    return false;
+        if (storage->partitions[local].following->partial.size)
+            return storage->partitions[local].following;
+    return nullptr;
 }
 
 void
 limits_side_begin_shortage (const actor_t *actor)
 {
     sim_t *sim = actor->process->sim;
-    if (s_fails_once && s_has_many_parts (actor->storage))
+    const replica_following_t *collector = s_must_discard ? s_collector (actor->storage) : nullptr;
+    s_short = collector && collector->acked_at > collector->partial_at ? actor->storage : nullptr;
+    if (s_short)
         s_first_failure = 1;
     else if (sim->plan.allocations && sim->faults_on && chance_of (&sim->chance.limits, S_FAILURE_CHANCE))
         s_first_failure = chance_between (&sim->chance.limits, 1, 3);
@@ -110,7 +114,9 @@ limits_side_end_shortage (sim_t *sim)
         return;
     bool has_failed = mem_count () >= s_first_failure;
     sim->totals.failed_allocations += has_failed;
-    s_fails_once = s_fails_once && !has_failed;
+    if (s_short && has_failed && !s_collector (s_short))
+        s_must_discard = false;
+    s_short = nullptr;
     s_first_failure = 0;
     mem_fail_at (0);
 }
@@ -149,9 +155,10 @@ scenario_accepted_entry (sim_t *sim, char *why, size_t size)
 void
 scenario_part_withdrawn (sim_t *sim, char *why, size_t size)
 {
-    s_fails_once = true;
-    s_expect_large_commit (sim, true, why, size);
-    if (s_fails_once)
-        snprintf (why, size, "no allocation has failed");
-    s_fails_once = false;
+    s_must_discard = true;
+    for (unsigned attempt = 0; attempt < 20 && s_must_discard && !why[0]; attempt++)
+        s_expect_large_commit (sim, true, why, size); // All parts may arrive before the first is acknowledged
+    if (s_must_discard)
+        snprintf (why, size, "no replica has discarded its parts");
+    s_must_discard = false;
 }

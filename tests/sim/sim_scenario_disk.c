@@ -143,6 +143,45 @@ s_doubts_all (sim_t *sim, char *why, size_t size)
         snprintf (why, size, "no partition had to wait");
 }
 
+//  All lose power. One replica returns and then falls silent, just before the other returns. An operator's
+//  recovery must not give up the first until it is SUSPECT, because it may have more.
+static void
+s_recovery_silent (sim_t *sim, char *why, size_t size)
+{
+    const part_t *row = check_newest (sim)->parts;
+    const process_t *coordinator = nemesis_coordinator (sim);
+    uint32_t partition = 0;
+    while (part_has (&row[partition], coordinator->id))
+        partition++;
+    const node_id_t silent = row[partition].reps[0], late = row[partition].reps[1];
+    const uint32_t silent_slot = process_of (sim, silent)->slot, late_slot = process_of (sim, late)->slot;
+    char number[12];
+    snprintf (number, sizeof number, "%" PRIu32, partition);
+    const bytes_t words[] = { bytes_str ("recover"), bytes_str (number), bytes_str ("accept-data-loss") };
+    for (uint32_t slot = 0; slot < sim->plan.slots; slot++)
+        process_kill (sim->at[slot], slot == late_slot || slot == silent_slot ? S_NEVER : 1000);
+    s_run_for (sim, 6 * SIM_SECOND);
+    process_start (sim, silent_slot);
+    s_run_for (sim, 3 * SIM_SECOND);
+    network_isolate (sim, silent_slot);
+    s_run_for (sim, 550000);
+    process_start (sim, late_slot);
+    sim->check.accepted[partition] = sim->check.newest;
+    bool has_asked = false;
+    for (unsigned step = 0; step < 3000 && part_has (&check_newest (sim)->parts[partition], silent); step++) {
+        if (!has_asked && !member_is (check_newest (sim), late, MEMBER_SUSPECT)) {
+            s_run_for (sim, 100000);
+            process_admin (nemesis_coordinator (sim), words, 3);
+            has_asked = true;
+        }
+        s_run_for (sim, 1000);
+    }
+    if (part_has (&check_newest (sim)->parts[partition], silent))
+        snprintf (why, size, "the partition was not recovered");
+    else if (!member_is (check_newest (sim), silent, MEMBER_SUSPECT))
+        snprintf (why, size, "a replica was given up for a late heartbeat");
+}
+
 static const struct {
     const char *rule;
     scenario_fn *run;
@@ -152,6 +191,8 @@ static const struct {
                     { "doubts_start", s_doubts_start, true },
                     { "doubts_all", s_doubts_all, true },
                     { "doubts_best", s_doubts_best, true },
+                    { "recovery_silent", s_recovery_silent, true },
+                    { "large_results_move", scenario_large_result, false },
                     { "offer_best", scenario_offer_best, false },
                     { "recovery_fork", scenario_recovery_fork, false },
                     { "recovery_wipe", scenario_recovery_wipe, false },

@@ -60,14 +60,14 @@ s_actor (process_t *process)
 
 //  Executes a request at the primary. late: its reply may wait for others, and is not needed.
 static void
-s_call (sim_t *sim, op_t op, const value_t *value, bool late, buf_t *out)
+s_call (sim_t *sim, op_t op, const value_t *value, const options_t *options, bool late, buf_t *out)
 {
     const route_t route = { .client = SIM_QUIET_CLIENT, .via = SIM_NOBODY };
     const bytes_t key = bytes_str (S_KEY);
     uint64_t end = sim->now + SIM_SECOND;
     buf_t body = BUF_INIT;
     wire_begin (&body);
-    wire_request (&body, 1, op, bytes_str ("map"), &key, value, NULL);
+    wire_request (&body, 1, op, bytes_str ("map"), &key, value, options);
     while (!sim->failed
            && !actor_call (s_actor (s_primary (sim)), buf_bytes (&body), 0, late ? &route : NULL, out)) {
         s_run_for (sim, 100);
@@ -82,7 +82,7 @@ s_add (sim_t *sim)
 {
     const value_t one = value_int (1);
     buf_t out = BUF_INIT;
-    s_call (sim, OP_INCR, &one, true, &out);
+    s_call (sim, OP_INCR, &one, nullptr, true, &out);
     buf_clear (&out);
 }
 
@@ -93,7 +93,7 @@ s_get (sim_t *sim)
     buf_t out = BUF_INIT;
     mp_reader_t reader;
     reply_t reply;
-    s_call (sim, OP_GET, NULL, false, &out);
+    s_call (sim, OP_GET, NULL, nullptr, false, &out);
     if (wire_open (buf_bytes (&out), &reader) && wire_next_reply (&reader, &reply) == WIRE_RECORD
         && reply.status == ZGRID_OK)
         entry = (s_entry_t) { reply.value.bytes.data[0] - '0', reply.version };
@@ -365,4 +365,36 @@ scenario_seal_tenure (sim_t *sim, char *why, size_t size)
     s_run_for (sim, 15 * SIM_SECOND);
     if (!part_has (s_row (sim), backup->id) || s_get (sim).value != written.value)
         snprintf (why, size, "the partition has not recovered");
+}
+
+//  Replication 9: a write returns a large old value, and its partition is then rebuilt from a snapshot. A
+//  retry at the new replica must still get that value.
+void
+scenario_large_result (sim_t *sim, char *why, size_t size)
+{
+    static char s_bytes[200000];
+    uint8_t session[SESSION_SIZE];
+    session_make (check_newest (sim)->cluster, 1, (uint8_t[SESSION_RANDOM]) { 1 }, session);
+    const value_t large = value_bytes (bytes_of (s_bytes, sizeof s_bytes)),
+                  small = value_bytes (bytes_str ("1"));
+    const options_t swap = { .given = OPT_get | OPT_session | OPT_ack,
+                             .session = value_bytes (bytes_of (session, sizeof session)),
+                             .ack = 1 };
+    buf_t out = BUF_INIT;
+    s_call (sim, OP_PUT, &large, nullptr, true, &out);
+    s_run_for (sim, SIM_SECOND);
+    s_call (sim, OP_PUT, &small, &swap, true, &out);
+    s_run_for (sim, SIM_SECOND);
+    process_kill (s_backup (sim), S_NEVER);
+    s_run_for (sim, 20 * SIM_SECOND);
+    process_kill (s_primary (sim), S_NEVER);
+    s_run_for (sim, 3 * SIM_SECOND);
+    buf_reset (&out);
+    s_call (sim, OP_PUT, &small, &swap, true, &out);
+    mp_reader_t reader;
+    reply_t reply;
+    if (!wire_open (buf_bytes (&out), &reader) || wire_next_reply (&reader, &reply) != WIRE_RECORD
+        || reply.status != ZGRID_OK || reply.value.bytes.size != sizeof s_bytes)
+        snprintf (why, size, "a retry has got a reply of %zu bytes instead of the large result", out.size);
+    buf_clear (&out);
 }
