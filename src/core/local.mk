@@ -35,6 +35,7 @@ libzgrid_core_la_SOURCES += \
     src/core/cluster/placement/byte_balance.c src/core/cluster/placement/loads.c src/core/cluster/placement/master_role.c \
     src/core/cluster/placement/placement.c src/core/cluster/placement/placement_flow.c src/core/cluster/placement/plan.c \
     src/core/cluster/placement/voters.c \
+    src/core/cluster/membership/view_barrier.c \
     src/core/cluster/view/database_events.c \
     src/core/cluster/view/forks.c src/core/cluster/view/jumps.c src/core/cluster/view/log_history.c \
     src/core/cluster/view/map_change.c \
@@ -132,7 +133,6 @@ libzgrid_core_la_SOURCES += \
     src/core/redis/scripting/script_runner.c src/core/redis/scripting/trial.c \
     src/core/redis/topology/cluster_redirect.c src/core/redis/topology/sentinel.c src/core/redis/topology/sentinel_events.c \
     src/core/redis/topology/slots.c \
-    src/core/redis/tracking/notify.c \
     src/core/redis/tracking/prefix_table.c src/core/redis/tracking/tracking.c src/core/redis/tracking/tracking_feed.c \
     src/core/redis/transactions/node_cache.c src/core/redis/transactions/optimistic.c \
     src/core/redis/transactions/optimistic_memory.c src/core/redis/transactions/publisher.c \

@@ -8,4 +8,5 @@ libzgrid_inner_la_SOURCES += \
     src/node/node_old_members.c src/node/port_test.c \
     src/node/settings/settings.c src/node/settings/settings_assign.c src/node/settings/settings_check.c \
     src/node/settings/settings_file.c src/node/settings/settings_maps.c src/node/settings/settings_print.c \
+    src/node/settings/settings_removed.c \
     src/node/settings/settings_review.c src/node/settings/settings_sentinel.c

@@ -591,8 +591,6 @@ zgrid_node_start (zgrid_node_t *self)
         node_fail (self, "cannot open %s: %s", node_text (self, SETTING_log_file), strerror (errno));
         return ZGRID_UNAVAILABLE;
     }
-    if (settings_have_several_masters (self->settings))
-        log_line (self->log, LEVEL_WARNING, "gateway.sentinel_names is " SETTINGS_SEVERAL_MASTERS, NULL);
     status = s_start_serving (self);
     s_warn_about_container (self);
     atomic_store (&self->interrupted, false); // It may be started again

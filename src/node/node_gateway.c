@@ -104,7 +104,7 @@ s_setting (void *arg, const char *name)
 {
     const s_port_t *self = arg;
     int id = settings_find (name);
-    if (id < 0 || id == SETTING_gateway_password)
+    if (id < 0)
         return "";
     node_refresh_settings (self->node, self->settings);
     return settings_value (self->settings, (setting_t) id);
@@ -160,7 +160,6 @@ node_gateway_config (zgrid_node_t *self)
         .routers = self->router_count,
         .actors = self->actors,
         .databases = (uint32_t) s_number (self, SETTING_gateway_databases),
-        .password = node_text (self, SETTING_gateway_password),
         .redirect = sentinel_mode || single_mode ? REDIRECT_NEVER
                                                  : s_redirect (node_text (self, SETTING_gateway_redirect)),
         .accepts_plaintext = settings_bool (self->settings, SETTING_gateway_plaintext),
@@ -181,7 +180,7 @@ node_gateway_config (zgrid_node_t *self)
         .version = node_text (self, SETTING_gateway_version),
         .sentinel_mode = sentinel_mode,
         .single_mode = single_mode,
-        .sentinel_names = node_text (self, SETTING_gateway_sentinel_names),
+        .sentinel_name = node_text (self, SETTING_gateway_sentinel_names),
         .sentinel_anonymous = settings_bool (self->settings, SETTING_gateway_sentinel_anonymous),
         .clock = actor_nanoseconds,
         .script_clock = &self->script_clock,

@@ -250,11 +250,6 @@ static void
 s_log_exposure (zgrid_node_t *self)
 {
     bool has_keys = *node_text (self, SETTING_node_keys);
-    if (settings_password_leaves_ports_open (self->settings))
-        log_line (self->log, LEVEL_WARNING, "gateway.password " SETTINGS_OPEN_PORTS, NULL);
-    else if (has_keys && *node_text (self, SETTING_gateway_password))
-        log_line (self->log, LEVEL_WARNING, "gateway.password has no effect with node.keys", "hint",
-                  "give the password to a user with `zgrid keys user default PERMISSIONS --password`", NULL);
     if (has_keys && settings_bool (self->settings, SETTING_gateway_plaintext))
         log_line (self->log, LEVEL_INFO,
                   "Redis clients may log in without TLS because gateway.plaintext is set", NULL);

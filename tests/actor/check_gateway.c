@@ -252,8 +252,6 @@ TEST (nothing_is_open_by_mistake)
     zgrid_node_t *node = s_node ("gateway.endpoint", "tcp://0.0.0.0:*");
     ck_assert_int_eq (zgrid_node_start (node), ZGRID_DENIED);
     ck_assert (strstr (zgrid_node_error (node), "node.insecure"));
-    ck_assert_int_eq (zgrid_node_set (node, "gateway.password", "secret"), ZGRID_OK);
-    ck_assert_int_eq (zgrid_node_start (node), ZGRID_DENIED);
     ck_assert_int_eq (zgrid_node_set (node, "node.insecure", "true"), ZGRID_OK);
     ck_assert_int_eq (zgrid_node_start (node), ZGRID_OK);
     zgrid_node_destroy (&node);
@@ -273,12 +271,11 @@ TEST (nothing_is_open_by_mistake)
     zgrid_node_destroy (&node);
 }
 
-TEST (a_password_is_asked_for)
+TEST (a_node_that_was_given_a_password_does_not_start)
 {
-    zgrid_node_t *node = s_start ("gateway.password", "secret");
-    int fd = s_connect (node);
-    s_send (fd, "GET a\r\nAUTH secret\r\nGET a\r\n");
-    s_hear (fd, "-NOAUTH Authentication required.\r\n+OK\r\n$-1\r\n", false);
-    close (fd);
+    zgrid_node_t *node = s_node (NULL, NULL);
+    ck_assert_int_eq (zgrid_node_set (node, "gateway.password", "secret"), ZGRID_MALFORMED);
+    ck_assert_int_eq (zgrid_node_start (node), ZGRID_MALFORMED);
+    ck_assert (strstr (zgrid_node_error (node), "node.keys"));
     zgrid_node_destroy (&node);
 }

@@ -146,8 +146,7 @@ TEST (what_settings_alone_make_fail_is_found_before_the_start)
           "storage.endpoint" },
         { "node.client", "tcp://127.0.0.1:5001", "storage.endpoint", "tcp://127.0.0.1:65535", ZGRID_MALFORMED,
           "65534" },
-        { "gateway.password", "secret", "gateway.endpoint", "tcp://192.0.2.1:6379", ZGRID_DENIED,
-          "node.insecure" },
+        { "log.level", "error", "gateway.endpoint", "tcp://192.0.2.1:6379", ZGRID_DENIED, "node.insecure" },
         { "log.level", "error", "log.file", "/nonexistent/zgrid.log", ZGRID_UNAVAILABLE, "/nonexistent" },
         { "log.level", "error", "log.file", "/", ZGRID_UNAVAILABLE, "directory" },
     };

@@ -25,7 +25,6 @@ redis_rig_config (void)
         .map = "default",
         .databases = 16,
         .partitions = 16,
-        .password = "",
         .connections_max = REDIS_RIG_TALKS,
         .requests_max = 4096,
         .input_max = 1u << 20,

@@ -76,7 +76,6 @@ def notifications(addresses):
     """Tracking changes neither the setting nor what subscribers receive, on any member."""
     with Wire(addresses[0]) as operator, Wire(addresses[-1]) as subscriber:
         operator.ask("CONFIG", "SET", "notify-keyspace-events", "Ex")
-        wait("the setting spreads", lambda: b"x" in subscriber.value("CONFIG", "GET", "notify-keyspace-events")[1], 20)
         subscriber.ask("PSUBSCRIBE", "__keyevent@0__:*")
         subscriber.ask("PSUBSCRIBE", "zgrid.t*")
         with begin(addresses[-1]) as reader:

@@ -54,19 +54,20 @@ def one():
 
 
 def three():
-    with Grid(copies=2, profile="lan") as grid:
+    with Grid(copies=2, profile="lan", sets={"gateway.redirect": "endpoint"}) as grid:
         grid.up(3)
         grid.wait_safe(3)
         names = sorted(grid.addresses)
         first, last = grid.addresses[names[0]], grid.addresses[names[2]]
-        script("one", last)
+        plain_first, plain_last = ((grid.nodes[name].host, grid.nodes[name].client_port) for name in (names[0], names[2]))
+        script("one", plain_last)
         script("cluster", first)
         check(cli(last, "-c", "set", "far", "away") == "OK" and cli(first, "-c", "get", "far") == "away", "redis-cli -c")
         benchmark(first, "-t", "set,get", "--cluster")
-        default_benchmark(last)
-        with load("one", first) as plain, load("cluster", first) as cluster:
+        default_benchmark(plain_last)
+        with load("one", plain_first) as plain, load("cluster", first) as cluster:
             victim = grid.nodes[names[1]]
-            wait("some writes", lambda: int(cli(first, "dbsize")) > 600, 30)
+            wait("some writes", lambda: int(cli(plain_first, "dbsize")) > 600, 30)
             say("kill -9 %s" % victim.name)
             victim.kill()
             grid.wait_healed(2, 120)

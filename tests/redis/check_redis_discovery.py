@@ -29,7 +29,7 @@ def credentials(site: SecuredSite, user: str, key: str) -> dict[str, Any]:
 
 def answer(node: Node, login: dict[str, Any]) -> Any:
     with redis.Redis(*address(node), **login) as client:
-        found = client.sentinel_get_master_addr_by_name("any-name")
+        found = client.sentinel_get_master_addr_by_name("jobs")
     return found and tuple(found)
 
 

@@ -64,7 +64,7 @@ def told(hearer, wire, end):
         if end.encode() in (message[1].rpartition(b":")[2], message[2]):
             #  The other one of the two channels may follow; both servers leave it to the next call
             return found
-        if not any(word in message[1] + message[2] for word in (b"end", b"begin")):
+        if b"end" not in message[1] + message[2]:
             found.append(message)
 
 
@@ -74,27 +74,11 @@ def heard(address, classes):
         wire.value("FLUSHALL")
         check(wire.value("CONFIG", "SET", "notify-keyspace-events", classes) == b"OK", "CONFIG SET %s" % classes)
         hearer.value("PSUBSCRIBE", "__key*__:*")
-        if "$" in classes or "A" in classes:
-            begun(wire, hearer)
         found = []
         for number, line in enumerate(COMMANDS):
             wire.ask(*line.split())
             found.append((line, told(hearer, wire, "{k}end%d" % number)))
         return wire.value("CONFIG", "GET", "notify-keyspace-events"), found
-
-
-def begun(wire, hearer):
-    """Each storage actor learns of the setting a moment after it was changed. Waits for the one with the test's keys."""
-    def event():
-        wire.value("SET", "{k}begin", 1)
-        hearer.patience(0.1)
-        try:
-            return hearer.reply()
-        except TimeoutError:
-            return None
-        finally:
-            hearer.patience(10)
-    wait("events", event, 10)
 
 
 def expired(address):
@@ -125,7 +109,8 @@ def later_database(address):
         operator.value("CONFIG", "SET", "notify-keyspace-events", "K$")
         hearer.value("PSUBSCRIBE", "__keyspace@7__:*")
         wire.value("SELECT", 7)
-        begun(wire, hearer)
+        wire.value("SET", "key", 1)
+        check(plain(hearer.reply())[2] == b"__keyspace@7__:key", "no notification")
 
 
 def all_databases(address):
@@ -134,7 +119,6 @@ def all_databases(address):
         operator, hearer, *writers = (stack.enter_context(Wire(address)) for _ in range(6))
         operator.value("CONFIG", "SET", "notify-keyspace-events", "K$")
         hearer.value("PSUBSCRIBE", "__keyspace@*")
-        begun(operator, hearer)
         scripts = [[("SELECT", 3), ("SET", "{k}a", 1)], [("SELECT", 3), ("SET", "{k}b", 1)],
                    [("SELECT", 70), ("SET", "{k}c", 1)], [("MULTI",), ("SELECT", 4), ("SET", "{k}d", 1), ("EXEC",)]]
         for writer, script in zip(writers, scripts):
@@ -152,6 +136,26 @@ def pipelined_settings(address):
             check([plain(wire.reply()) for _ in values] == [b"OK", b"OK"], "CONFIG SET failed")
             events = plain(wire.ask("CONFIG", "GET", "notify-keyspace-events"))[1]
             check(bool(events) == bool(values[1]), "after %s, the setting is %s" % (values, events))
+
+
+def all_members(addresses):
+    """When CONFIG SET replies, every member publishes the events, and filters them by class."""
+    keys = [b"key%d" % number for number in range(20)]
+    with contextlib.ExitStack() as stack:
+        wires, subscribers = ([stack.enter_context(Wire(address)) for address in addresses] for _ in range(2))
+        wires[0].value("CONFIG", "SET", "notify-keyspace-events", "")
+        for subscriber in subscribers:
+            subscriber.value("PSUBSCRIBE", "__key*__:*")
+        for operator, (classes, event) in zip(wires, ((b"$E", b"set"), (b"lE", b"rpush"), (b"hE", b"hset"))):
+            check(operator.value("CONFIG", "SET", "notify-keyspace-events", classes) == b"OK", "CONFIG SET failed")
+            for wire in wires:
+                check(wire.value("CONFIG", "GET", "notify-keyspace-events")[1] == classes, "a member lacks the setting")
+            for key in keys:
+                for command in ("SET", key, 1), ("RPUSH", key + b"l", 1), ("HSET", key + b"h", 1, 1):
+                    operator.value(*command)
+            for subscriber in subscribers:
+                channels = {plain(subscriber.reply())[2] for _ in keys}
+                check(channels == {b"__keyevent@0__:" + event}, "with %s, a subscriber got %s" % (classes, channels))
 
 
 def too_many_databases():
@@ -203,6 +207,8 @@ def scenario():
         grid.up()
         all_databases(grid.address)
         pipelined_settings(grid.address)
+    with servers.Grid(copies=2) as grid:
+        all_members(list(grid.up(3).addresses.values()))
     too_many_databases()
     with servers.one_node(**{"stats.slow": 1}) as grid:
         grid.up()

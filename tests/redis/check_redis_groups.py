@@ -15,7 +15,7 @@ from typing import Any
 from check_redis_collections import Pair
 from imports import Tool, send_all, start_import
 from random_groups import DAY, GroupCommands
-from servers import Grid, Redis, await_events, check, cluster, one_node, say, wait
+from servers import Grid, Redis, check, cluster, one_node, say, wait
 from wire import Error, Wire, plain, request
 
 SEEDS = int(os.environ.get("COLLECTION_SEEDS", "1"))
@@ -91,7 +91,6 @@ def run(wire: Wire, text: str) -> list:
 def record_events(address: tuple) -> list:
     with Wire(address, SECONDS) as client, Wire(address, SECONDS) as listener:
         client.value("CONFIG", "SET", "notify-keyspace-events", "KA")
-        await_events(address, "e")
         listener.ask("SUBSCRIBE", "__keyspace@0__:e")
         run(client, """XGROUP CREATE e g 0 MKSTREAM; XGROUP CREATECONSUMER e g idle;
             XREADGROUP GROUP g idle STREAMS e >; XADD e 1 f v;

@@ -7,6 +7,7 @@ import os
 
 import servers
 from servers import BUILD, Grid, check, run
+from wire import plain, request
 
 SCRIPT = os.path.join(BUILD, "tests", "redis", "hiredis_script")
 PASSWORD = "a password"
@@ -20,8 +21,11 @@ def script(address, *password):
 def scenario():
     if not os.path.exists(SCRIPT):
         servers.absent("hiredis")
-    with servers.one_node(**{"gateway.password": PASSWORD}) as grid:
+    with servers.one_node_with_password(PASSWORD) as grid:
         grid.up()
+        with servers.Wire(grid.address) as wire:
+            wire.send(request("AUTH", PASSWORD) + request("SET", "large", "x" * 3000000) + request("DEL", "large", *range(20)))
+            check([plain(wire.reply()) for _ in range(3)] == [b"OK", b"OK", 1], "a pipeline that begins with AUTH fails")
         script(grid.address, PASSWORD)
     with Grid(copies=2) as grid:
         grid.up(3)

@@ -1,6 +1,6 @@
 #!/usr/bin/python3 -B
 """check_redis_plaintext: with gateway.plaintext, an application that sends only `AUTH password` works from another host,
-while the other protocols stay protected. With gateway.password alone, the log and `zgrid check` say what is open.
+while the other protocols stay protected.
 
 The test runs in its own network namespace, where it can give the members addresses that are not loopback addresses.
 
@@ -77,18 +77,7 @@ def try_without_the_setting(site):
         expect_error(sentinel.value("AUTH", PASSWORD), "must use TLS")
 
 
-def try_gateway_password():
-    with servers.one_node(**{"gateway.password": PASSWORD}) as grid:
-        node = grid.up().living[0]
-        done = run_anonymously(node.endpoint, "check")
-        with open(node.log, encoding="utf-8") as log:
-            for text in log.read(), done.stderr:
-                check("gateway.password protects only the Redis protocol" in text and "gateway.plaintext instead" in text, text)
-        check(done.returncode == 0 and PASSWORD not in done.stdout + done.stderr, "check fails, or shows the password")
-
-
 def scenario():
-    try_gateway_password()
     settings = {"gateway.mode": "sentinel", "gateway.plaintext": "true", "gateway.sentinel_anonymous": "true"}
     with RemoteSite(sets=settings) as site:
         subprocess.run([ZGRID, "keys", "user", "default", "read,write,publish,subscribe:*", "monitor", "--password",

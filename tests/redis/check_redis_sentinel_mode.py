@@ -144,12 +144,6 @@ def scenario():
         check_waitaof(site)
         check_starting(site)
     change_mode()
-    with servers.one_node(**{"gateway.sentinel_names": "cache,jobs"}) as grid:
-        node = grid.up().living[0]
-        report = subprocess.run([os.path.join(servers.BUILD, "zgrid"), "-s", node.endpoint, "check"], capture_output=True,
-                                text=True, check=False)
-        with open(node.log, encoding="utf-8") as log:
-            check("share their keys" in log.read() and "share their keys" in report.stderr, "no warning: " + report.stderr)
 
 
 servers.cluster.main("sentinel mode", scenario)

@@ -12,7 +12,7 @@ import time
 
 from check_redis_collections import Pair
 from random_commands import Commands
-from servers import Grid, Redis, await_events, check, cluster, say
+from servers import Grid, Redis, check, cluster, say
 from wire import Wire, plain, request
 
 SEEDS = int(os.environ.get("COLLECTION_SEEDS", "1"))
@@ -129,7 +129,6 @@ def compare_metadata(pair: Pair) -> None:
 
 def compare_events(pair: Pair, addresses: tuple) -> None:
     pair.alone(lines("FLUSHALL; ZADD {e}a 1 1 2 2; CONFIG SET notify-keyspace-events KA"))
-    await_events(addresses[0], "d")
     with Wire(addresses[0]) as ours, Wire(addresses[1]) as theirs:
         Pair(ours, theirs).alone([["SUBSCRIBE", "__keyspace@0__:d"]])
         for words in lines("ZUNIONSTORE d 1 {e}a; ZINTERSTORE d 1 d; ZDIFFSTORE d 1 d; SORT d STORE d; SORT none STORE d"):

@@ -37,15 +37,15 @@ def same(wires, times, what):
     check(size == times * len(KEYS), "%s, DBSIZE: %d" % (what, size))
 
 
-def roles(wire):
+def roles(wire, count):
     """Each member has one role."""
     masters, replicas = set(), set()
     for _, _, master, *others in wire.value("CLUSTER", "SLOTS"):
         masters.add(master[2])
         replicas.update(node[2] for node in others)
-    check(len(masters) == 3 and not masters & replicas, "CLUSTER SLOTS: roles")
+    check(len(masters) == count and not masters & replicas, "CLUSTER SLOTS: roles")
     for shard in wire.value("CLUSTER", "SHARDS"):
-        check([node[9] for node in shard[3]] == [b"master"], "CLUSTER SHARDS: roles")
+        check([node[9] for node in shard[3]] == [b"master"] + [b"replica"] * (3 - count), "CLUSTER SHARDS: roles")
 
 
 def redis_py(address, **options):
@@ -94,22 +94,18 @@ def three(mode):
         with Wire(grid.address) as wire:
             masters = {(master[0].decode(), master[1]) for _, _, master, *_ in wire.value("CLUSTER", "SLOTS")}
             members = {member[0].decode() for member in wire.value("CLUSTER.MEMBERS")}
-        check(default or masters == set(grid.addresses.values()), "cluster clients are sent to %s" % masters)
+        check(default or masters <= set(grid.addresses.values()), "cluster clients are sent to %s" % masters)
         check(members == {"%s:%d" % address for address in grid.addresses.values()}, "Olric's are sent to %s" % members)
         wires = [stack.enter_context(Wire(address)) for address in masters]
         for key in KEYS:
             for wire in wires:
                 if wire.value("SET", key, 1) == b"OK":
                     break
-        if mode == "auto":
-            same(wires, 3, "plain clients")
-            for wire in wires:
-                wire.value("READONLY")
         same(wires, 1, "redirect=%s" % mode)
-        roles(wires[0])
+        roles(wires[0], 1 if mode == "auto" else 3)
         if mode == "auto":
+            same([stack.enter_context(Wire(address)) for address in grid.addresses.values()], 3, "plain clients")
             redis_py(grid.address, read_from_replicas=True)
-            return
         redis_py(grid.address)
         node_js(grid.address)
         go_redis(grid.address)

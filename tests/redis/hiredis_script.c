@@ -274,7 +274,7 @@ static const line_t s_cluster[] = {
     { "READWRITE", "+OK" },
     { "CLUSTER SLOTS", "[[0 *" },
     { "CLUSTER SLOTS", "* 16383 [\"" },
-    { "CLUSTER NODES", "*myself,master" },
+    { "CLUSTER NODES", "*myself," },
     { "CLUSTER SHARDS", "[[\"slots\" [0 *" },
     { "RESET", "+RESET" },
     { NULL, NULL },

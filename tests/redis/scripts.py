@@ -31,20 +31,23 @@ class Script:
         return Load(self.words(kind, addresses, "load"), env=self.environment)
 
     def one(self):
-        with servers.one_node(**{"gateway.password": PASSWORD}) as grid:
+        with servers.one_node_with_password(PASSWORD) as grid:
             grid.up()
             self.run("one", [grid.address], PASSWORD)
             self.run("cluster", [grid.address], PASSWORD)
 
     def three(self, meanwhile=True):
-        """One address of three nodes, and a client of the cluster; then one of the nodes is killed under load.
+        """One address of three nodes, and a client of the cluster; then the master is killed under load.
         meanwhile: the client goes on before the node is back."""
         with Grid(copies=2, profile="lan") as grid:
             grid.up(3)
             first, *others = [grid.addresses[name] for name in sorted(grid.addresses)]
             self.run("one", [others[1], first, others[0]])
             self.run("cluster", [first, *others])
-            return killed(grid, "n2", self.load("cluster", [first, *others]), meanwhile)
+            with servers.Wire(first) as wire:
+                host, port = wire.value("CLUSTER", "SLOTS")[0][2][:2]
+            master = next(name for name, address in grid.addresses.items() if address == (host.decode(), port))
+            return killed(grid, master, self.load("cluster", [first, *others]), meanwhile)
 
 
 def writes(load, before):

@@ -14,6 +14,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.abspath(os.environ.get("ZGRID_SOURCE", ".")), "tests", "system"))
 sys.dont_write_bytecode = True
 import cluster  # noqa: E402
+from check_cluster_keys import context_of  # noqa: E402
 from cluster import PATIENCE, Cluster, Failed, check, say, wait  # noqa: E402,F401
 from wire import Closed, Wire  # noqa: E402
 
@@ -67,22 +68,6 @@ def answers(address, seconds=20):
     wait("an answer at %s:%d" % address, asked, seconds)
 
 
-def await_events(address, key):
-    """Waits until the key's primary publishes keyspace events. CONFIG SET replies before other members have the setting."""
-    probe = "{%s}probe" % key
-    with Wire(address) as client, Wire(address) as listener:
-        listener.ask("SUBSCRIBE", "__keyspace@0__:" + probe)
-        listener.patience(0.1)
-
-        def is_heard():
-            client.value("SET", probe, 1)
-            with contextlib.suppress(TimeoutError):
-                return listener.reply()
-            return None
-        wait("keyspace events", is_heard, 20)
-        client.value("DEL", probe)
-
-
 class Grid(Cluster):
     """Nodes with a gateway each. addresses: where Redis clients connect, by the node's name. shared: at the port of
     node.client, as without settings; else at a gateway.endpoint."""
@@ -117,6 +102,20 @@ def one_node(shared=False, **settings):
     """A grid of one node."""
     settings = {"cluster.copies": 1, "cluster.voters": 1, **settings}
     return Grid(copies=1, voters=1, sets=settings, shared=shared)
+
+
+@contextlib.contextmanager
+def one_node_with_password(password):
+    """A grid of one node whose Redis clients need `AUTH password`."""
+    with tempfile.TemporaryDirectory() as directory:
+        keys, key = os.path.join(directory, "keys"), os.path.join(directory, "admin.key")
+        run([BUILD + "/zgrid", "keys", "new", keys, "--members", "127.0.3.1", "--key", key])
+        subprocess.run([BUILD + "/zgrid", "keys", "user", "default", "admin", "--password", "--dir", keys],
+                       input=password + "\n", text=True, timeout=60 * PATIENCE, check=True)
+        with one_node(**{"node.keys": keys, "gateway.plaintext": "true"}) as grid:
+            grid.context.destroy()
+            grid.context = context_of(key)
+            yield grid
 
 
 class Load:

@@ -346,7 +346,6 @@ s_config (const process_t *process)
         .partitions = plan->partitions,
         .routers = process->gateways->count,
         .actors = process->actors_count,
-        .password = "",
         .redirect = REDIRECT_NEVER,
         .connections_max = SIM_SOCKETS_MAX,
         .requests_max = (uint32_t) config_value_at (process->sim, CONFIG_gateway_pipeline, process->slot),

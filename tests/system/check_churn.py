@@ -94,9 +94,11 @@ def subscriptions():
         site.serve()
         node, _, silent = site.nodes.values()
         listener, client = log_in(site, node), log_in_resp3(site, node)
-        listener.call(b"SUBSCRIBE", b"news", lines=6)
         churn_natively(site, node)
         silent.kill()
+        #  The crash would count as a gap for an earlier subscription.
+        wait("the member is suspected", lambda: any(one["status"] == "SUSPECT" for one in node.state()["members"]), 30)
+        listener.call(b"SUBSCRIBE", b"news", lines=6)
         sizes = []
         for prefix in (b"", b"P") * 40:
             client.churn(prefix)
@@ -141,11 +143,6 @@ def connections():
         admin.ask("ADMIN", None, None, ["map", "cached", "max_entries", "10"])
         for veteran in veterans:
             check(b"VIEW" in veteran.frame()[1], "a long-lived client gets no new views")
-
-        sentinel = Redis(HOST, int(words["client"].rpartition(":")[2]))
-        for number in range(26):
-            sentinel.call(b"SENTINEL", b"GET-MASTER-ADDR-BY-NAME", b"master-%d" % number, lines=5)
-        wait("a finding about master names", lambda: "26 of at most 32 Sentinel" in str(admin.ask("CLUSTER").value), 30)
 
 
 def nearly_full(at_storage, request, gauge, finding):

@@ -225,20 +225,12 @@ def check_strangers(port):
     huge.close()
 
 
-def check_password(port):
-    with connect(port) as link:
-        redis(link, b"GET a\r\n", b"-NOAUTH")
-
-
 def main():
     for flags, check in ((), check_protocols), ((), check_times), (HTTP, check_disconnect), ((), check_strangers), \
                         ((), check_series), ((), check_oversized_frame), \
-                        (HTTP, check_http), (("--set", "limits.waiting_bytes=1048576"), check_one_bound), \
-                        (("--set", "gateway.password=x"), check_password):
+                        (HTTP, check_http), (("--set", "limits.waiting_bytes=1048576"), check_one_bound):
         server, port = start(*flags)
         try:
-            with open("/proc/%d/cmdline" % server.pid, encoding="utf-8") as words:
-                assert "password=x" not in words.read(), "others see the password"
             check(port)
         finally:
             server.terminate()

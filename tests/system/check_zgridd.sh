@@ -153,13 +153,11 @@ is "what was printed is correct" 0 "$code"
 run "$ZGRIDD" -c "$folder/printed.conf" --print-config
 is "what was printed means the same" "$(cat "$folder/printed.conf")" "$(out)"
 
-run "$ZGRIDD" --set gateway.password=sesame --print-config
-is "a password is not printed" 0 "$(grep -c sesame "$folder/out")"
-cp "$folder/out" "$folder/printed.conf"
-run "$ZGRIDD" -c "$folder/printed.conf" --check-config
-is "the placeholder is not a password" "2 1" "$code $(grep -c 'set the real password' "$folder/err")"
-run env ZGRID_GATEWAY_PASSWORD=sesame "$ZGRIDD" -c "$folder/printed.conf" --check-config
-is "a real password overrides the placeholder" 0 "$code"
+run "$ZGRIDD" --set gateway.password=sesame
+is "a password is rejected, and not printed" "2 1 0" \
+    "$code $(grep -c node.keys "$folder/err") $(grep -c sesame "$folder/err")"
+run env ZGRID_GATEWAY_PASSWORD=sesame "$ZGRIDD"
+is "so is one in the environment" "2 1" "$code $(grep -c node.keys "$folder/err")"
 
 #  ---- Defaults, file, environment, flags: later ones win
 printf 'limits\n    maps = 10\n    drain = 10s\n    local_clients = 10\n' > "$folder/z.conf"

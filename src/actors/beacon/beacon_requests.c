@@ -205,13 +205,13 @@ s_begin_admin (beacon_t *self, uint64_t asked, const request_t *request)
 
 //  A client's next request can overtake a view that is still in an actor's queue, so a change is acknowledged
 //  only when all storage actors and routers have applied it. They receive a view after it is on disk.
-static bool
-s_is_applied (const beacon_t *self, uint64_t version)
+static uint64_t
+s_applied_version (const beacon_t *self)
 {
+    uint64_t version = UINT64_MAX;
     for (uint32_t at = 0; at < self->actors + self->routers; at++)
-        if (self->inners[at].applied < version)
-            return false;
-    return true;
+        version = self->inners[at].applied < version ? self->inners[at].applied : version;
+    return version;
 }
 
 static bool
@@ -232,7 +232,7 @@ beacon_end_admins (beacon_t *self)
 {
     for (size_t at = 0; self->admins_open && at < BEACON_ADMIN_MAX; at++) {
         beacon_admin_t *admin = &self->admins[at];
-        if (!admin->number || !s_is_decided (self, admin) || !s_is_applied (self, admin->version))
+        if (!admin->number || !s_is_decided (self, admin) || s_applied_version (self) < admin->version)
             continue;
         buf_t reply = BUF_INIT;
         if (admin->status == ZGRID_OK)
@@ -275,6 +275,7 @@ s_update_actor (beacon_t *self, bytes_t route, const node_msg_t *message)
     beacon_inner_t *inner = &self->inners[at];
     if (message->kind == NODE_MSG_APPLIED) {
         inner->applied = message->number;
+        cluster_set_applied (self->cluster, s_applied_version (self));
         return;
     }
     memcpy (inner->route, route.data, route.size);

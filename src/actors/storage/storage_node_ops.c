@@ -184,11 +184,6 @@ void
 storage_actor_check_limits (storage_actor_t *self)
 {
     alarms_t *alarms = storage_alarms (self->storage);
-    uint64_t names = 0;
-    for (size_t at = 0; self->gateway && at < NODE_ROUTERS_MAX; at++)
-        names += self->gateway[at].sentinel_names;
-    alarms_check_limit (alarms, names, SENTINEL_NAMES_MAX,
-                        "Sentinel master names; list yours in gateway.sentinel_names", self->now);
     uint32_t most = push_count (self->push);
     for (size_t at = 0; self->index == 0 && at < NODE_ROUTERS_MAX; at++) {
         uint32_t count = self->directory->routers[at].push_clients;

@@ -235,16 +235,6 @@ s_set (zgrid_node_t *node, const char *name, const char *flag)
     return status;
 }
 
-//  Others see the arguments of a process (ps).
-static void
-s_hide_password (const char *flag)
-{
-    static const char name[] = "gateway.password=";
-    if (strncmp (flag, name, sizeof name - 1) == 0)
-        for (char *at = (char *) (uintptr_t) flag + sizeof name - 1; *at; at++)
-            *at = '*';
-}
-
 //  Applies defaults, file, environment and flags in this order. Prints errors.
 static int
 s_settings (zgrid_node_t *node, const start_plan_t *plan)
@@ -264,8 +254,6 @@ s_settings (zgrid_node_t *node, const start_plan_t *plan)
         status = zgrid_node_environment (node);
     for (int at = 0; at < plan->flag_count && status == ZGRID_OK; at++)
         status = s_set (node, plan->names[at], plan->flags[at]);
-    for (int at = 0; at < plan->flag_count; at++)
-        s_hide_password (plan->flags[at]);
     if (status == ZGRID_OK)
         status = zgrid_node_check (node);
     //  The start reports these with status 1, after which systemd tries again. That helps if a file or the

@@ -149,11 +149,16 @@ void
 void
 cluster_submit (cluster_t *self, peer_type_t what, const request_msg_t *request, uint64_t now);
 
+//  All storage actors and routers of this node have applied that version of the view.
+void
+cluster_set_applied (cluster_t *self, uint64_t version);
+
 //  An operator's request, carried to the coordinator if that is another node:
 //    "upgrade" "finish": raises the format level to the newest one that all members know
 //    "set" "copies" N | "set" "on_lost" "refuse"|"wipe" | "set" "voters" N
 //    "map" NAME SETTING VALUE… (map_setting.def) | "map" NAME "reset" | "map" NAME "revert"
-//    "events" NAME COUNT BEFORE AFTER (database_events.h)
+//    "events" NAME COUNT BEFORE AFTER [CLASSES] (database_events.h)
+//    "barrier": answered when the other members have applied the view that this one knows (view_barrier.h)
 //    "drain" MEMBER | "drain" MEMBER "cancel" | "handover" P MEMBER | "learner" P MEMBER
 //    "move" P MEMBER MEMBER | "unpin" P
 //    "rebalance" | "rebalance" "pause"|"resume" | "rebalance" "rate" BYTES_A_SECOND: the text of the answer

@@ -6,6 +6,7 @@
 #include "cluster/consensus/diverged_members.h"
 #include "cluster/consensus/planned_stop.h"
 #include "cluster/membership/recovery.h"
+#include "cluster/membership/view_barrier.h"
 
 static bool
 s_on_hand_over (cluster_t *self, node_id_t from, const peer_message_t *message)
@@ -53,6 +54,7 @@ static cluster_handler_fn *const s_handlers[PEER_LIMIT] = {
     [PEER_HANDOVER_PLEASE] = s_on_hand_over,
     [PEER_ADMIN] = admin_on_request,
     [PEER_ADMIN_ANSWER] = admin_on_answer,
+    [PEER_APPLIED] = view_barrier_on_message,
     [PEER_REPORT_PLEASE] = survey_on_report_please,
     [PEER_REPORT] = survey_on_report,
     [PEER_SIZES] = cluster_sizes_on_report,

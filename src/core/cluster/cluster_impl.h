@@ -192,6 +192,7 @@ typedef struct {
     slowness_t slowness;
     member_settings_t settings;
     uint64_t known_version; // As in its last heartbeat
+    uint64_t applied_version, awaited_version; // As in its APPLIED (view_barrier.h)
     uint64_t published_at, published_version;
     bool published_delta;           // That version was sent as deltas
     uint64_t view_sent_at, view_due_at; // See cluster_view_in_transit
@@ -303,6 +304,7 @@ typedef struct {
 typedef struct {
     uint64_t number; // 0: free
     uint64_t sent_at, until;
+    uint64_t barrier; // The version that a "barrier" request waits for, or 0
     bool answered;
     unsigned status;
     buf_t words;
@@ -420,6 +422,7 @@ struct cluster {
     edition_t *known;       // The newest committed view, or NULL
     edition_t *before_upgrade; // The last one before the format level rose, or NULL
     uint64_t known_at;      // When it was learned
+    uint64_t applied_version; // See cluster_set_applied
     uint64_t generation_at; // When this generation began: older acknowledgements do not count
     uint64_t heartbeat_at;  // The next one
     uint64_t sent_at;       // The last one

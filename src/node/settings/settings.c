@@ -52,6 +52,7 @@ settings_clone (const settings_t *self)
     settings_t *copy = mem_alloc_zero (1, sizeof *copy);
     if (!copy)
         return NULL;
+    copy->rejected = self->rejected;
     for (unsigned id = 0; id < SETTING_LIMIT; id++) {
         copy->numbers[id] = self->numbers[id];
         copy->assigned[id] = self->assigned[id];
@@ -198,6 +199,8 @@ settings_set (settings_t *self, const char *name, const char *value, buf_t *why)
     int id = settings_find (name);
     if (id >= 0)
         return settings_assign (self, (setting_t) id, value, why);
+    if (settings_is_removed (name))
+        return settings_assign_removed (self, name, value, why);
     bytes_t map, setting;
     if (settings_split_map (name, &map, &setting))
         return settings_assign_map (self, map, setting, bytes_str (value), why);

@@ -65,12 +65,6 @@ bool
 bool
 settings_are_for_single (const settings_t *self);
 
-//  True if gateway.sentinel_names lists more than one name.
-bool
-    settings_have_several_masters (const settings_t *self);
-#define SETTINGS_SEVERAL_MASTERS \
-    "a list of masters that share their keys, so FLUSHDB on one empties all; use database numbers instead"
-
 //  Checks settings against each other, such as frame_max against value_max, and the form of endpoints. To be
 //  called when all are set, before they are used. Returns ZGRID_OK, or ZGRID_MALFORMED and adds all errors to
 //  why, one line each, without a final newline.
@@ -82,13 +76,6 @@ uint64_t
     settings_lease (const settings_t *self);
 uint64_t
     settings_detection (const settings_t *self);
-
-//  True if Redis clients need gateway.password, while the other protocols need no credentials at all.
-bool
-settings_password_leaves_ports_open (const settings_t *self);
-#define SETTINGS_OPEN_PORTS                                                                                  \
-    "protects only the Redis protocol: anyone who can reach node.client (the Sentinel port) or a member "    \
-    "port can read and delete all data without it; use node.keys with gateway.plaintext instead"
 
 //  Writes the report for health checks (cluster/health/settings_report.h).
 void

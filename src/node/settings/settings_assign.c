@@ -193,6 +193,8 @@ int
 settings_assign (settings_t *self, setting_t id, const char *value, buf_t *why)
 {
     assert (self && id < SETTING_LIMIT && value);
+    if (settings_reject_removed (settings_infos[id].full, value, why))
+        return ZGRID_MALFORMED;
     self->assigned[id] = true;
     self->configured[id] = true;
     switch (settings_infos[id].type) {

@@ -78,7 +78,7 @@ s_unknown_variable (bytes_t variable, int nearest, buf_t *why)
 //  Containers' files of variables are not parsed by a shell: values may have quotes around them, and a
 //  carriage return of Windows at the end. The settings file accepts both too.
 static int
-s_assign_variable (settings_t *self, setting_t id, bytes_t name, const char *given, buf_t *why)
+s_assign_variable (settings_t *self, const char *setting, bytes_t name, const char *given, buf_t *why)
 {
     size_t size = strlen (given);
     size -= size && given[size - 1] == '\r';
@@ -90,9 +90,9 @@ s_assign_variable (settings_t *self, setting_t id, bytes_t name, const char *giv
     memcpy (value, given + quoted, size);
     value[size] = 0;
     buf_t fault = BUF_INIT;
-    int rc = settings_assign (self, id, value, &fault);
-    if (rc == ZGRID_OK)
-        rc = settings_check_address (self, id, &fault);
+    int rc = settings_set (self, setting, value, &fault), id = settings_find (setting);
+    if (rc == ZGRID_OK && id >= 0)
+        rc = settings_check_address (self, (setting_t) id, &fault);
     if (rc)
         text_printf (why, "%.*s: %.*s", (int) name.size, (const char *) name.data, (int) fault.size,
                      (const char *) fault.data);
@@ -111,8 +111,7 @@ s_read_variable (settings_t *self, const char *variable, buf_t *why)
     bytes_t own = bytes_of (variable, (size_t) (equals - variable));
     char name[80] = "";
     bool formed = s_variable_name (own, name, sizeof name);
-    int id = formed ? settings_find (name) : -1;
-    if (id < 0) {
+    if (!formed || (settings_find (name) < 0 && !settings_is_removed (name))) {
         //  Without a second '_' it may belong to another program, unless it is close to a setting's name
         int nearest = *name ? settings_nearest (bytes_str (name)) : -1;
         if (!formed && nearest < 0)
@@ -120,7 +119,7 @@ s_read_variable (settings_t *self, const char *variable, buf_t *why)
         s_unknown_variable (own, nearest, why);
         return ZGRID_MALFORMED;
     }
-    return s_assign_variable (self, (setting_t) id, own, equals + 1, why);
+    return s_assign_variable (self, name, own, equals + 1, why);
 }
 
 int
@@ -280,10 +279,9 @@ s_check_cluster (const settings_t *self, buf_t *why)
                      why && why->size ? "\n" : "");
         result = ZGRID_MALFORMED;
     }
-    if (!sentinel_names_are_valid (settings_text (self, SETTING_gateway_sentinel_names))) {
+    if (!sentinel_name_is_valid (bytes_str (settings_text (self, SETTING_gateway_sentinel_names)))) {
         text_printf (why,
-                     "%sgateway.sentinel_names: expected comma-separated names of 1 to %d ASCII "
-                     "characters, without spaces",
+                     "%sgateway.sentinel_names: expected a name of 1 to %d ASCII characters, without spaces",
                      why && why->size ? "\n" : "", SENTINEL_NAME_MAX);
         result = ZGRID_MALFORMED;
     }
@@ -295,15 +293,6 @@ s_check_cluster (const settings_t *self, buf_t *why)
         result = ZGRID_MALFORMED;
     }
     return result;
-}
-
-static int
-s_check_password (const settings_t *self, buf_t *why)
-{
-    bytes_t value = bytes_str (settings_text (self, SETTING_gateway_password));
-    const char *fault = "is the placeholder from --print-config, not a password; set the real password";
-    return s_report (SETTING_gateway_password, value, bytes_is (value, SETTINGS_PLACEHOLDER) ? fault : NULL,
-                     why);
 }
 
 int
@@ -324,7 +313,7 @@ settings_check (const settings_t *self, buf_t *why)
         result = ZGRID_MALFORMED;
     if (s_check_cluster (self, why))
         result = ZGRID_MALFORMED;
-    if (s_check_password (self, why))
+    if (settings_check_removed (self, why))
         result = ZGRID_MALFORMED;
     if (settings_check_maps (self, why))
         result = ZGRID_MALFORMED;

@@ -190,11 +190,27 @@ s_assign (scan_t *self, int id, bytes_t value)
 }
 
 static void
-s_unknown_setting (scan_t *self, bytes_t name)
+s_removed_setting (scan_t *self, const char *full, bytes_t rest)
+{
+    char text[LINE_MAX_BYTES + 1];
+    bytes_t value = rest;
+    if (rest.size && rest.data[0] == '=' && !s_value (self, bytes_after (rest, 1), &value))
+        return;
+    snprintf (text, sizeof text, "%.*s", (int) value.size, value.size ? (const char *) value.data : "");
+    buf_t why = BUF_INIT;
+    s_report_result (self, settings_reject_removed (full, text, &why), &why);
+}
+
+static void
+s_unknown_setting (scan_t *self, bytes_t name, bytes_t rest)
 {
     char full[160];
     int shown = (int) (name.size < 100 ? name.size : 100);
     int size = snprintf (full, sizeof full, "%s.%.*s", self->section, shown, (const char *) name.data);
+    if (settings_is_removed (full)) {
+        s_removed_setting (self, full, rest);
+        return;
+    }
     if (!s_mistake (self))
         return;
     text_printf (self->why, "no such setting in section %s: ", self->section);
@@ -223,7 +239,7 @@ s_setting (scan_t *self, bytes_t name, bytes_t rest)
             && text_same (name, bytes_str (settings_infos[at].name)))
             id = at;
     if (id < 0)
-        s_unknown_setting (self, name);
+        s_unknown_setting (self, name, rest);
     if (rest.size == 0 || rest.data[0] != '=') {
         if (id >= 0 && s_mistake (self))
             text_printf (self->why, "expected '=' after %s%s", settings_infos[id].name,

@@ -28,6 +28,7 @@ struct settings {
     bool assigned[SETTING_LIMIT];    // Since settings_forget_assigned
     bool configured[SETTING_LIMIT];  // See settings_is_configured
     char number[MAP_WORD_MAX];       // Last result of settings_value
+    uint32_t rejected;               // One bit for each row in settings_removed.c
     map_settings_t *maps;
     uint32_t maps_count, maps_capacity;
 };
@@ -70,8 +71,20 @@ int
 int
     settings_check_maps (const settings_t *self, buf_t *why);
 
-//  Replaces a password in output. Files that contain it exist, so it must stay invalid as a password.
-#define SETTINGS_PLACEHOLDER "(not shown)"
+//  True if this "section.name" was a setting of the previous release, and is one no longer.
+bool
+settings_is_removed (const char *name);
+
+//  Returns ZGRID_MALFORMED, and adds what to do instead to `why`, if the setting or this value of it has been
+//  removed. The message never contains the value, which may be a secret.
+[[nodiscard]] int
+settings_reject_removed (const char *name, const char *value, buf_t *why);
+
+//  settings_set, for a removed setting. A rejected value makes settings_check fail until it is taken back.
+[[nodiscard]] int
+settings_assign_removed (settings_t *self, const char *name, const char *value, buf_t *why);
+[[nodiscard]] int
+settings_check_removed (const settings_t *self, buf_t *why);
 
 //  The part of settings_check for sentinel mode.
 int

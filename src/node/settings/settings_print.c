@@ -47,14 +47,10 @@ s_print_map (const map_settings_t *map, buf_t *out)
                      map_setting_print (number, map_settings_get (map, number), text));
 }
 
-//  People share this output, so it must not contain the password. Leaving the line out would give a server
-//  without a password to anyone who uses the output as a configuration file; the placeholder is rejected.
 static void
 s_print_value (settings_t *self, setting_t id, buf_t *out)
 {
     const char *value = settings_value (self, id);
-    if (id == SETTING_gateway_password && *value)
-        value = SETTINGS_PLACEHOLDER;
     bool quotes = settings_infos[id].type == SETTING_TYPE_TEXT;
     const char *mark = !quotes ? "" : strchr (value, '"') ? "'" : "\"";
     text_printf (out, "    %s = %s%s%s\n", settings_infos[id].name, mark, value, mark);

@@ -75,16 +75,6 @@ settings_detection (const settings_t *self)
     return s_timeout (self, SETTING_cluster_detection, 300);
 }
 
-bool
-settings_password_leaves_ports_open (const settings_t *self)
-{
-    bool requires_keys = *settings_text (self, SETTING_node_keys)
-                         && !settings_bool (self, SETTING_node_keys_optional);
-    bool listens = strcmp (settings_text (self, SETTING_node_client), "none") != 0
-                   || *settings_text (self, SETTING_node_peer);
-    return *settings_text (self, SETTING_gateway_password) && listens && !requires_keys;
-}
-
 void
 settings_review (settings_t *self, buf_t *report)
 {
@@ -92,18 +82,9 @@ settings_review (settings_t *self, buf_t *report)
     for (setting_t id = 0; id < SETTING_LIMIT; id++) {
         if (settings_scope (id) != SCOPE_COMPARED || !s_has_effect (self, id))
             continue;
-        const char *value = settings_value (self, id);
-        bool is_secret = id == SETTING_gateway_password && *value;
-        settings_report_add (report, REPORTED_VALUE, settings_name (id),
-                             is_secret ? SETTINGS_PLACEHOLDER : value);
+        settings_report_add (report, REPORTED_VALUE, settings_name (id), settings_value (self, id));
     }
     s_check_units (self, report);
-    if (settings_password_leaves_ports_open (self))
-        settings_report_add (report, REPORTED_OPEN_PORTS, settings_name (SETTING_gateway_password),
-                             SETTINGS_OPEN_PORTS);
-    if (settings_have_several_masters (self))
-        settings_report_add (report, REPORTED_IMPLAUSIBLE, settings_name (SETTING_gateway_sentinel_names),
-                             SETTINGS_SEVERAL_MASTERS);
     if (lease >= SETTINGS_LEASE_MIN
         && !settings_timing_is_usable (&(agreed_settings_t) { .lease = lease, .detection = detection }))
         settings_report_add (

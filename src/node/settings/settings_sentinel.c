@@ -51,13 +51,6 @@ settings_derive (settings_t *self, uint32_t partitions)
            && s_set_default (self, SETTING_gateway_endpoint, has_server ? server : NULL);
 }
 
-bool
-settings_have_several_masters (const settings_t *self)
-{
-    const char *comma = strchr (settings_text (self, SETTING_gateway_sentinel_names), ',');
-    return comma && comma[1];
-}
-
 static bool
 s_redirects (const settings_t *self)
 {
@@ -70,9 +63,6 @@ s_find_sentinel_conflict (const settings_t *self)
 {
     const char *server = settings_text (self, SETTING_gateway_endpoint);
     const char *client = settings_text (self, SETTING_node_client);
-    if (strchr (settings_text (self, SETTING_gateway_sentinel_names), ','))
-        return "gateway.sentinel_names: sentinel mode allows only one name, because all masters would share "
-               "their keys; give each application its own database number, or its own cluster";
     if (!settings_bool (self, SETTING_gateway_shared) || strcmp (client, "none") == 0)
         return "gateway.mode: sentinel requires node.client and gateway.shared for the Sentinel's port";
     if (!*server)

@@ -175,10 +175,10 @@ async function cluster(redis) {
   assert.match(await redis.cluster('INFO'), /cluster_state:ok/);
   const slots = await redis.cluster('SLOTS');
   equal(slots.reduce((total, [first, last]) => total + last - first + 1, 0), 16384);
-  const owners = new Set(slots.map(([, , [host, port]]) => `${host}:${port}`));
+  const listed = new Set(slots.flatMap(([, , ...nodes]) => nodes).map(([host, port]) => `${host}:${port}`));
   const wanted = new Set(addresses.map(({ host, port }) => `${host}:${port}`));
-  equal(owners, wanted);
-  assert.match(await redis.cluster('NODES'), /myself,master/);
+  equal(listed, wanted);
+  assert.match(await redis.cluster('NODES'), /myself,(master|slave)/);
 }
 
 async function maps(redis) {

@@ -169,8 +169,9 @@ async function cluster(redis) {
   assert.match(await redis.clusterInfo(), /^cluster_state:ok\r$/m);
   const slots = await redis.clusterSlots();
   equal(slots.reduce((total, { from, to }) => total + to - from + 1, 0), 16384);
-  const owners = new Set(slots.map(({ master }) => `${master.host}:${master.port}`));
-  equal(owners, new Set(addresses.map(({ host, port }) => `${host}:${port}`)));
+  const nodes = slots.flatMap(({ master, replicas }) => [master, ...replicas]);
+  const listed = new Set(nodes.map(({ host, port }) => `${host}:${port}`));
+  equal(listed, new Set(addresses.map(({ host, port }) => `${host}:${port}`)));
   equal((await redis.clusterNodes()).match(/\bmyself\b/g).length, 1);
 }
 

@@ -432,6 +432,29 @@ TEST (the_environment_sets_by_the_same_names)
     ck_assert_uint_eq (settings_uint (s_settings, SETTING_limits_key_max), 1024);
 }
 
+TEST (removed_settings_and_values_are_rejected_with_their_lines)
+{
+    const char *text = "gateway\n    password = sesame\n    sentinel_names = a,b\n";
+    ck_assert_int_eq (settings_parse (s_settings, "z.conf", bytes_str (text), &s_why), ZGRID_MALFORMED);
+    const char *said = s_said ();
+    ck_assert (strstr (said, "z.conf:2: gateway.password: ") && strstr (said, "node.keys")
+               && strstr (said, "\nz.conf:3: gateway.sentinel_names: ") && !strstr (said, "sesame"));
+    ck_assert_int_eq (s_environment ("ZGRID_GATEWAY_PASSWORD=sesame", "A=b"), ZGRID_MALFORMED);
+    ck_assert_ptr_nonnull (strstr (s_said (), "ZGRID_GATEWAY_PASSWORD: gateway.password: "));
+    text = "gateway\n    password = \"\"\n"; // As --print-config wrote it
+    ck_assert_int_eq (settings_parse (s_settings, "z.conf", bytes_str (text), &s_why), ZGRID_OK);
+}
+
+TEST (ignoring_the_error_about_a_password_does_not_help)
+{
+    ck_assert_int_eq (s_set ("node.client", "none"), ZGRID_OK);
+    ck_assert_int_eq (s_set ("Gateway.Password", "sesame"), ZGRID_MALFORMED);
+    ck_assert_int_eq (s_environment ("ZGRID_NODE_NAME=x", "A=b"), ZGRID_OK);
+    ck_assert_int_eq (settings_check (s_settings, &s_why), ZGRID_MALFORMED);
+    ck_assert_int_eq (s_set ("gateway.password", ""), ZGRID_OK);
+    ck_assert_int_eq (settings_check (s_settings, &s_why), ZGRID_OK);
+}
+
 TEST (an_unknown_variable_is_a_mistake)
 {
     ck_assert_int_eq (s_environment ("ZGRID_LIMITS_KEYMAX=1", "ZGRID_NODE_NAME=x"), ZGRID_MALFORMED);

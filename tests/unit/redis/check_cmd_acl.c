@@ -375,6 +375,32 @@ TEST (a_password_is_checked_elsewhere)
     ck_assert (bytes_equal (buf_bytes (&s_rig.said[3]), bytes_str (WRONG "\r\n")));
 }
 
+//  Bit 0 of _i chooses HELLO, bit 1 a large argument instead of many, and bit 2 a wrong password.
+TEST_LOOP (the_limits_of_a_pipelined_command_follow_from_the_login, 0, 8)
+{
+    static const char large[RESP_NOAUTH_BULK_MAX + 1];
+    buf_t input = BUF_INIT;
+    s_set ("app password=" HASH " read:*");
+    buf_add_text (&input, _i & 1 ? "HELLO 2 AUTH app open\r\n" : "AUTH app open\r\n");
+    if (_i & 2) {
+        buf_add_text (&input, "*2\r\n$6\r\nEXISTS\r\n$16385\r\n");
+        buf_add (&input, large, sizeof large);
+        buf_add_text (&input, "\r\n");
+    } else
+        buf_add_text (&input, "*11\r\n$6\r\nEXISTS\r\n");
+    for (unsigned at = 0; !(_i & 2) && at < 10; at++)
+        buf_add_text (&input, "$1\r\nk\r\n");
+    redis_rig_send (&s_rig, 0, buf_bytes (&input));
+    ck_assert (s_rig.said[0].size == 0 && !redis_connection_wants (s_rig.talks[0]));
+    gateway_proven (s_rig.gateway, s_rig.question, !(_i & 4));
+    redis_rig_turn (&s_rig);
+    buf_add (&s_rig.said[0], "", 1);
+    ck_assert_ptr_nonnull (strstr ((const char *) s_rig.said[0].data,
+                                   _i & 4 ? WRONG "\r\n-ERR Protocol error: unauthenticated" : "\r\n:0\r\n"));
+    ck_assert (_i & 4 ? !s_rig.talks[0] : redis_connection_wants (s_rig.talks[0]));
+    buf_clear (&input);
+}
+
 TEST (a_reload_does_not_fail_a_login_whose_password_is_unchanged)
 {
     s_set ("app password=" HASH " read:*");

@@ -14,18 +14,17 @@
     "-NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> "   \
     "<pass> option can be used to authenticate the client and select the RESP protocol version at the same " \
     "time\r\n"
+#define S_SECRET "77076d0a7318a57d3c16c17251b26645df4c2f87ebc0992ab177fba51db92c2a"
+#define S_PUBLIC "8520f0098930a754748b7ddcb43ef75a0dbf3a0d26381af4eba4a98eaa9b4e6a"
 #define S_NODE UINT64_C (0x0123456789abcdef)
 #define S_WRONGPASS "-WRONGPASS invalid username-password pair or user is disabled.\r\n"
 
 static redis_rig_t s_rig;
-static char s_password[16];
 
 static void
-s_open (const char *password)
+s_open (void)
 {
     gateway_config_t config = redis_rig_config ();
-    snprintf (s_password, sizeof s_password, "%s", password);
-    config.password = s_password;
     config.node = S_NODE;
     redis_rig_open (&s_rig, &config);
 }
@@ -51,7 +50,7 @@ TEST_CASE ("do_connection", .timeout = TEST_TIMEOUT);
 
 TEST (ping_and_echo)
 {
-    s_open ("");
+    s_open ();
     s_says ("PING\r\n", "+PONG\r\n");
     s_says ("ping hello\r\n", "$5\r\nhello\r\n");
     s_says ("PING \"\"\r\n", "$0\r\n\r\n");
@@ -63,7 +62,7 @@ TEST (ping_and_echo)
 
 TEST (databases_are_selected)
 {
-    s_open ("");
+    s_open ();
     s_says ("SELECT x\r\n", "-ERR value is not an integer or out of range\r\n");
     s_says ("SELECT 0x1\r\n", "-ERR value is not an integer or out of range\r\n");
     s_says ("SELECT 99999999999999999999\r\n", "-ERR value is not an integer or out of range\r\n");
@@ -78,7 +77,7 @@ TEST (databases_are_selected)
 
 TEST (hello_chooses_the_protocol)
 {
-    s_open ("");
+    s_open ();
     s_says ("HELLO 4\r\n", "-NOPROTO unsupported protocol version\r\n");
     s_says ("HELLO 1\r\n", "-NOPROTO unsupported protocol version\r\n");
     s_says ("HELLO x\r\n", "-ERR Protocol version is not an integer or out of range\r\n");
@@ -103,7 +102,7 @@ TEST (hello_chooses_the_protocol)
 
 TEST (reset_is_a_new_beginning)
 {
-    s_open ("");
+    s_open ();
     s_says ("SELECT 1\r\nSET a 1\r\nCLIENT SETNAME me\r\nRESET\r\nGET a\r\nCLIENT GETNAME\r\n",
             "+OK\r\n+OK\r\n+OK\r\n+RESET\r\n$-1\r\n$-1\r\n");
     redis_rig_close (&s_rig);
@@ -111,35 +110,34 @@ TEST (reset_is_a_new_beginning)
 
 TEST (a_password_is_asked_for)
 {
-    s_open ("secret");
+    users_t *users = nullptr;
+    s_open ();
+    redis_rig_set_users (&s_rig, &users, "default key=" S_PUBLIC " admin");
     s_says ("PING\r\n", "-NOAUTH Authentication required.\r\n");
     s_says ("CLIENT ID\r\n", "-NOAUTH Authentication required.\r\n");
     s_says ("HELLO 3\r\n", S_NO_AUTH);
     s_says ("HELLO 9\r\n", "-NOPROTO unsupported protocol version\r\n");
     s_says ("AUTH\r\n", "-ERR wrong number of arguments for 'auth' command\r\n");
     s_says ("AUTH a b c\r\n", "-ERR syntax error\r\n");
-    static const char *const wrong[] = { "AUTH x\r\n",
-                                         "AUTH secret2\r\n",
-                                         "AUTH secre\r\n",
-                                         "AUTH \"\"\r\n",
-                                         "AUTH a b\r\n",
-                                         "AUTH default secretsecret\r\n",
-                                         "AUTH other secret\r\n",
-                                         "HELLO 3 AUTH default s\r\n",
-                                         "HELLO 3 AUTH x secret\r\n" };
-    for (size_t at = 0; at < sizeof wrong / sizeof wrong[0]; at++)
-        s_says (wrong[at], S_WRONGPASS);
+    static const char *const wrong[] = { "AUTH x\r\n", "AUTH other " S_SECRET "\r\n",
+                                         "HELLO 3 AUTH default x\r\n" };
+    for (size_t at = 0; at < sizeof wrong / sizeof wrong[0]; at++) {
+        s_says (wrong[at], "");
+        gateway_proven (s_rig.gateway, s_rig.question, false);
+        redis_rig_turn (&s_rig);
+        s_says ("", S_WRONGPASS);
+    }
     s_says ("PING\r\n", "-NOAUTH Authentication required.\r\n");
-    s_says ("AUTH secret\r\nPING\r\n", "+OK\r\n+PONG\r\n");
-    s_says ("AUTH bad\r\nPING\r\n", S_WRONGPASS "+PONG\r\n");
+    s_says ("AUTH " S_SECRET "\r\nPING\r\n", "+OK\r\n+PONG\r\n");
     s_says ("RESET\r\nPING\r\n", "+RESET\r\n-NOAUTH Authentication required.\r\n");
-    s_says ("AUTH default secret\r\nPING\r\n", "+OK\r\n+PONG\r\n");
+    s_says ("AUTH default " S_SECRET "\r\nPING\r\n", "+OK\r\n+PONG\r\n");
     redis_rig_close (&s_rig);
+    users_destroy (&users);
 }
 
 TEST (without_a_password_auth_says_so)
 {
-    s_open ("");
+    s_open ();
     s_says (
         "AUTH x\r\n",
         "-ERR AUTH <password> called without any password configured for the default user. Are you sure your "
@@ -150,7 +148,7 @@ TEST (without_a_password_auth_says_so)
 
 TEST (quit_is_answered_and_ends)
 {
-    s_open ("");
+    s_open ();
     s_says ("SET a 1\r\nGET a\r\nQUIT\r\nSET a 2\r\n", "+OK\r\n$1\r\n1\r\n+OK\r\n");
     ck_assert_ptr_null (s_rig.talks[0]);
     redis_rig_close (&s_rig);
@@ -158,7 +156,7 @@ TEST (quit_is_answered_and_ends)
 
 TEST (clients_have_names)
 {
-    s_open ("");
+    s_open ();
     s_says ("CLIENT\r\n", "-ERR wrong number of arguments for 'client' command\r\n");
     s_says ("CLIENT foo\r\n", "-ERR unknown subcommand 'foo'. Try CLIENT HELP.\r\n");
     s_says ("CLIENT ID\r\n", ":1\r\n");
@@ -176,7 +174,7 @@ TEST (clients_have_names)
 
 TEST (clients_are_listed)
 {
-    s_open ("");
+    s_open ();
     s_says ("CLIENT LIST TYPE foo\r\n", "-ERR Unknown client type 'foo'\r\n");
     s_says ("CLIENT LIST ID 1 x\r\n", "-ERR Invalid client ID\r\n");
     s_says ("CLIENT LIST ID\r\nCLIENT LIST foo\r\nCLIENT LIST foo bar\r\nCLIENT LIST TYPE\r\n",
@@ -198,7 +196,7 @@ TEST (clients_are_listed)
 
 TEST (clients_are_killed)
 {
-    s_open ("");
+    s_open ();
     s_says ("CLIENT KILL 1.2.3.4:1\r\n", "-ERR No such client\r\n");
     s_says ("CLIENT KILL ID x\r\nCLIENT KILL ID 0\r\n",
             "-ERR client-id should be greater than 0\r\n-ERR client-id should be greater than 0\r\n");
@@ -219,7 +217,7 @@ TEST (clients_are_killed)
 
 TEST (old_clients_are_killed_by_their_age)
 {
-    s_open ("");
+    s_open ();
     redis_rig_pass (&s_rig, 9999);
     s_says ("CLIENT KILL MAXAGE 10\r\n", ":0\r\n");
     redis_rig_pass (&s_rig, 1);
@@ -229,7 +227,7 @@ TEST (old_clients_are_killed_by_their_age)
 
 TEST (replies_are_switched_off_and_on)
 {
-    s_open ("");
+    s_open ();
     s_says ("CLIENT REPLY x\r\n", "-ERR syntax error\r\n");
     s_says ("CLIENT REPLY OFF\r\nPING\r\nSET a 1\r\nGET a\r\nCLIENT REPLY ON\r\nGET a\r\n",
             "+OK\r\n$1\r\n1\r\n");
@@ -240,7 +238,7 @@ TEST (replies_are_switched_off_and_on)
 
 TEST (what_there_is_nothing_of_is_said_as_redis_says_it)
 {
-    s_open ("");
+    s_open ();
     s_says ("CLIENT NO-EVICT on\r\nCLIENT NO-EVICT x\r\n", "+OK\r\n-ERR syntax error\r\n");
     s_says ("CLIENT UNBLOCK 1\r\nCLIENT UNBLOCK x\r\nCLIENT UNBLOCK 1 foo\r\n",
             ":0\r\n-ERR value is not an integer or out of range\r\n-ERR CLIENT UNBLOCK reason should be "
@@ -267,7 +265,7 @@ TEST (what_there_is_nothing_of_is_said_as_redis_says_it)
 
 TEST (settings_are_told_and_not_changed)
 {
-    s_open ("");
+    s_open ();
     s_says ("CONFIG GET timeout\r\nCONFIG GET nosuch\r\nCONFIG GET SAVE\r\n",
             "*2\r\n$7\r\ntimeout\r\n$1\r\n0\r\n*0\r\n*2\r\n$4\r\nsave\r\n$0\r\n\r\n");
     s_says ("CONFIG GET append*y timeout timeou?\r\n",
@@ -293,7 +291,7 @@ TEST (settings_are_told_and_not_changed)
 
 TEST (info_counts_keys)
 {
-    s_open ("");
+    s_open ();
     s_says ("INFO foo\r\n", "$0\r\n\r\n");
     s_says ("SET a 1\r\nSET b 1\r\nSELECT 1\r\nSET a 1\r\nINFO keyspace\r\n",
             "+OK\r\n+OK\r\n+OK\r\n+OK\r\n$76\r\n# "
@@ -325,6 +323,8 @@ s_view (void)
     member_t two = {
         .id = own + 1, .weight = 100, .actors = 1, .gateway_port = 6381, .beacon_port = 7001, .host = "two"
     };
+    one.client_ports[0] = one.gateway_port; // Cluster clients have their own ports
+    two.client_ports[0] = two.gateway_port;
     ck_assert (view_add_member (view, &one) && view_add_member (view, &two));
     view->version = 5;
     view->parts[0] = (part_t) { .primary = own, .reps_count = 1, .reps = { own } };
@@ -335,14 +335,14 @@ s_view (void)
 static void
 s_open_cluster (void)
 {
-    s_open ("");
+    s_open ();
     view_t *view = s_view ();
     gateway_set_view (s_rig.gateway, &view);
 }
 
 TEST (alone_a_node_has_all_slots)
 {
-    s_open ("");
+    s_open ();
     s_says ("CLUSTER KEYSLOT foo\r\nCLUSTER KEYSLOT {foo}bar\r\n", ":12182\r\n:12182\r\n");
     s_says (
         "CLUSTER\r\nCLUSTER foo\r\n",
@@ -363,7 +363,7 @@ TEST (alone_a_node_has_all_slots)
 
 TEST (keys_of_a_slot_are_told)
 {
-    s_open ("");
+    s_open ();
     s_says ("CLUSTER COUNTKEYSINSLOT x\r\nCLUSTER COUNTKEYSINSLOT 16384\r\nCLUSTER COUNTKEYSINSLOT -1\r\n",
             "-ERR value is not an integer or out of range\r\n-ERR Invalid slot\r\n-ERR Invalid slot\r\n");
     s_says (
@@ -421,6 +421,42 @@ TEST (members_are_told_with_their_slots)
     redis_rig_close (&s_rig);
 }
 
+static void
+s_share_ports (uint64_t version, node_id_t first_primary, uint8_t level)
+{
+    view_t *view = s_view ();
+    view->version = version;
+    view->level = level;
+    view->members[1].client_ports[0] = 0;
+    view->parts[0] = (part_t) { .primary = first_primary, .reps_count = 1, .reps = { first_primary } };
+    gateway_set_view (s_rig.gateway, &view);
+}
+
+TEST (a_port_that_other_clients_use_too_has_one_master_for_all_slots)
+{
+    char own[41], other[41], text[600];
+    slots_id (S_NODE, own);
+    slots_id (S_NODE + 1, other);
+    s_open ();
+    s_share_ports (5, S_NODE, VIEW_LEVEL_OLDEST);
+    ck_assert_ptr_nonnull (strstr (s_ask ("CLUSTER NODES\r\n"), " 8192-16383\n"));
+    s_share_ports (6, S_NODE, VIEW_LEVEL);
+    snprintf (text, sizeof text,
+              "*1\r\n*4\r\n:0\r\n:16383\r\n*4\r\n$3\r\none\r\n:6380\r\n$40\r\n%s\r\n*0\r\n"
+              "*4\r\n$3\r\ntwo\r\n:6381\r\n$40\r\n%s\r\n*0\r\n",
+              own, other);
+    s_says ("CLUSTER SLOTS\r\n", text);
+    snprintf (text, sizeof text, "connected 0-16383\n%s two:6381@7001 slave %s 0 0 0 connected\n", other,
+              own);
+    ck_assert_ptr_nonnull (strstr (s_ask ("CLUSTER NODES\r\n"), text));
+    snprintf (text, sizeof text, "CLUSTER REPLICAS %s\r\n", own);
+    ck_assert_ptr_nonnull (strstr (s_ask (text), "two:6381@7001 slave"));
+    s_says ("SET foo 1\r\nSET bar 1\r\n", "+OK\r\n+OK\r\n");
+    s_share_ports (7, S_NODE + 1, VIEW_LEVEL);
+    s_says ("GET bar\r\nREADONLY\r\nGET bar\r\n", "-MOVED 5061 two:6381\r\n+OK\r\n$1\r\n1\r\n");
+    redis_rig_close (&s_rig);
+}
+
 TEST (a_member_that_was_replaced_is_not_listed)
 {
     s_open_cluster ();
@@ -463,7 +499,7 @@ TEST (who_knows_the_cluster_is_sent_to_the_owner)
 //  What would keep everybody else waiting is refused.
 TEST (long_lists_of_words_are_refused)
 {
-    s_open ("");
+    s_open ();
     static char text[9000];
     char *end = text + sprintf (text, "CLIENT LIST ID");
     for (unsigned at = 0; at < 1001; at++)
@@ -522,7 +558,7 @@ TEST (without_memory_each_command_is_answered)
 
 TEST (subscribers_are_answered_in_their_own_form)
 {
-    s_open ("");
+    s_open ();
     s_ask ("SUBSCRIBE news\r\n");
     s_says ("PING\r\nPING a\r\n", "*2\r\n$4\r\npong\r\n$0\r\n\r\n*2\r\n$4\r\npong\r\n$1\r\na\r\n");
     const char *line = s_ask ("RESET\r\nCLIENT INFO\r\n");

@@ -177,7 +177,6 @@ s_set_up (void)
                                 .value_max = 1 << 20,
                                 .map = "default",
                                 .databases = 16,
-                                .password = "",
                                 .connections_max = 100,
                                 .requests_max = 100,
                                 .input_max = 1 << 20,
@@ -435,6 +434,7 @@ TEST (who_does_not_read_is_disconnected)
 TEST (without_memory_all_is_done_or_nothing)
 {
     unsigned done = 0, refused = 0;
+    s_says (1, "SUBSCRIBE other"); // The first subscription also asks the pubsub actor for its tallies
     for (uint64_t at = 1; at < 60; at++) {
         redis_connection_destroy (&s_talks[0]);
         s_talks[0] = redis_connection_new (s_gateway, "127.0.0.1:1", "127.0.0.1:2", NULL);

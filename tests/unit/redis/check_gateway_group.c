@@ -142,9 +142,8 @@ TEST (a_script_is_copied_once_and_flushed_everywhere)
 
 TEST (settings_are_shared)
 {
-    ck_assert_str_eq (s_send (0, "CONFIG SET hz 77 notify-keyspace-events KEA\r\n"), "+OK\r\n");
+    ck_assert_str_eq (s_send (0, "CONFIG SET hz 77\r\n"), "+OK\r\n");
     s_contains (s_send (1, "CONFIG GET hz\r\n"), "\r\n77\r\n");
-    s_contains (s_send (2, "CONFIG GET notify-keyspace-events\r\n"), "\r\nAKE\r\n");
 }
 
 TEST (info_adds_up_and_is_reset_everywhere)

@@ -302,13 +302,13 @@ TEST (replies_under_way_count_as_output)
 
 TEST (who_has_not_authenticated_holds_nothing)
 {
-    gateway_config_t config = redis_rig_config ();
-    redis_rig_close (&s_rig);
-    config.password = "sesame";
-    redis_rig_open (&s_rig, &config);
+    users_t *users = nullptr;
+    redis_rig_set_users (&s_rig, &users, "app nopass read:*");
     redis_rig_says (&s_rig, "GET a\r\n", "-NOAUTH Authentication required.\r\n");
     ck_assert_uint_eq (gateway_stats (s_rig.gateway)->buffered, 0);
-    redis_rig_says (&s_rig, "AUTH sesame\r\n", "+OK\r\n");
+    redis_rig_says (&s_rig, "AUTH app x\r\n", "+OK\r\n");
+    gateway_set_users (s_rig.gateway, nullptr);
+    users_destroy (&users);
 }
 
 TEST (what_is_no_request_ends_a_connection)

@@ -20,6 +20,7 @@ s_set_up (void)
 {
     s_config = redis_rig_config ();
     s_config.node = 1;
+    s_config.sentinel_name = "jobs";
 }
 
 static void
@@ -104,11 +105,10 @@ TEST (the_port_for_cluster_clients_is_avoided)
 
 TEST (lists_and_errors)
 {
-    s_config.sentinel_names = "jobs,cache";
     s_open ();
     s_apply (s_view (1, 3));
     s_send (1, "SENTINEL masters\r\n");
-    ck_assert (s_got (1, "*2\r\n*40\r\n") && s_got (1, "\ncache\r") && s_got (1, "sentinels\r\n$1\r\n2"));
+    ck_assert (s_got (1, "*1\r\n*40\r\n") && s_got (1, "\njobs\r") && s_got (1, "sentinels\r\n$1\r\n2"));
     s_send (1, "HELLO 3\r\nSENTINEL slaves jobs\r\n");
     ck_assert (s_got (1, "%21\r\n$4\r\nname\r\n$8\r\n::2:6379"));
     s_send (1, "SENTINEL sentinels jobs\r\n");
@@ -138,7 +138,7 @@ TEST_LOOP (no_master_is_named_without_a_lease_or_while_starting, 0, 2)
     ck_assert (s_got (1, "-NOQUORUM") && s_got (1, _i ? "-LOADING" : "proto"));
 }
 
-TEST (events_name_what_clients_have_asked_for)
+TEST (events_name_only_the_configured_master)
 {
     s_open ();
     s_send (1, S_ASK "\r\nSUBSCRIBE +switch-master\r\n");
@@ -147,30 +147,29 @@ TEST (events_name_what_clients_have_asked_for)
     s_apply (s_view (1, 1));
     ck_assert (!s_got (1, "message"));
     s_apply (s_view (2, 1));
-    ck_assert (s_got (1, "\njobs ::1 6379 ::2 6379\r") && s_got (1, "\nmymaster ::1")
-               && !s_got (1, "forged"));
+    ck_assert (s_got (1, "\njobs ::1 6379 ::2 6379\r") && !s_got (1, "mymaster") && !s_got (1, "forged"));
     ck_assert (s_got (2, "slave ::1:6379 ::1 6379 @ jobs ::2 6379"));
     s_apply (s_view (2, 3));
     ck_assert (s_got (2, "\n+sdown") && s_got (2, "\n-sdown"));
 }
 
-TEST (names_are_checked_and_limited)
+TEST_LOOP (only_one_name_is_answered, 0, 2)
 {
-    ck_assert (sentinel_names_are_valid ("") && !sentinel_names_are_valid ("a,,b")
-               && !sentinel_names_are_valid ("a, b"));
+    ck_assert (sentinel_name_is_valid (bytes_str ("")) && !sentinel_name_is_valid (bytes_str ("a b")));
+    s_config.sentinel_name = _i ? "jobs" : "";
     s_open ();
-    for (unsigned at = 0; at < 4 * SENTINEL_NAMES_MAX; at++) {
-        char words[64];
-        snprintf (words, sizeof words, S_ASK "%u", at / 2);
-        redis_rig_words (&s_rig, words, S_ADDRESS ("::1"));
-    }
-    s_send (1, "SUBSCRIBE +switch-master\r\n");
-    s_apply (s_view (2, 0));
-    ck_assert (s_got (1, "jobs31 ") && !s_got (1, "jobs32 "));
+    redis_rig_words (&s_rig, S_ASK, _i ? S_ADDRESS ("::1") : "*-1");
+    redis_rig_words (&s_rig, "SENTINEL get-master-addr-by-name mymaster", _i ? "*-1" : S_ADDRESS ("::1"));
+    static const redis_line_t lines[] = { { "SENTINEL master cache", "-ERR No such master with that name" },
+                                          { "SENTINEL replicas cache", "-ERR No such master with that name" },
+                                          { "SENTINEL failover cache",
+                                            "-ERR No such master with that name" } };
+    REDIS_PLAY (&s_rig, lines);
 }
 
 TEST (other_deployments_notice_nothing)
 {
+    s_config.sentinel_name = "";
     s_open ();
     s_send (1, "PSUBSCRIBE *\r\n");
     s_apply (s_view (2, 0));
@@ -179,7 +178,6 @@ TEST (other_deployments_notice_nothing)
 
 TEST (a_replaced_master_keeps_only_sentinel_connections)
 {
-    s_config.sentinel_names = "jobs";
     s_open ();
     s_send (1, "BRPOP q 0\r\n");
     s_send (2, "SUBSCRIBE +switch-master\r\n");
@@ -190,7 +188,6 @@ TEST (a_replaced_master_keeps_only_sentinel_connections)
 
 TEST (an_isolated_master_does_not_wait_for_deadlines)
 {
-    s_config.sentinel_names = "jobs";
     s_open ();
     s_rig.hold = OP_PUT;
     s_send (1, "SET k v\r\n");
@@ -201,22 +198,20 @@ TEST (an_isolated_master_does_not_wait_for_deadlines)
 
 TEST (a_password_is_required_by_default)
 {
-    s_config.password = "secret";
     s_open ();
+    redis_rig_set_users (&s_rig, &s_users, "app nopass");
     static const redis_line_t lines[] = { { S_ASK, S_NOAUTH },
                                           { "SUBSCRIBE +switch-master", S_NOAUTH },
-                                          { "AUTH secret", "+OK" },
+                                          { "AUTH app x", "+OK" },
                                           { S_ASK, S_ADDRESS ("::1") } };
     REDIS_PLAY (&s_rig, lines);
 }
 
-TEST_LOOP (anonymous_clients_can_only_find_the_master, 0, 2)
+TEST (anonymous_clients_can_only_find_the_master)
 {
-    s_config.password = "secret";
     s_config.sentinel_anonymous = true;
     s_open ();
-    if (_i)
-        redis_rig_set_users (&s_rig, &s_users, "");
+    redis_rig_set_users (&s_rig, &s_users, "");
     static const redis_line_t lines[] = {
         { S_ASK, S_ADDRESS ("::1") }, { "CLIENT SETNAME app", "+OK" },
         { "INFO", S_NOAUTH },         { "SUBSCRIBE +switch-master news", S_NOAUTH },
@@ -233,7 +228,6 @@ static void
 s_open_in_sentinel_mode (bool at_sentinel)
 {
     s_config.sentinel_mode = true;
-    s_config.sentinel_names = "jobs";
     s_config.redirect = REDIRECT_NEVER;
     s_config.server_port = at_sentinel ? 6379 : 6380;
     s_open ();
@@ -279,9 +273,9 @@ TEST (a_starting_sentinel_disconnects_instead_of_sending_loading)
 
 TEST (an_anonymous_client_can_turn_on_tracking_at_a_sentinel_but_tracks_nothing)
 {
-    s_config.password = "secret";
     s_config.sentinel_anonymous = true;
     s_open_in_sentinel_mode (true);
+    redis_rig_set_users (&s_rig, &s_users, "");
     static const redis_line_t lines[] = { { "CLIENT TRACKING ON OPTIN", "+OK" },
                                           { "CLIENT CACHING YES", "+OK" },
                                           { "CLIENT TRACKING ON BCAST", "+OK" },

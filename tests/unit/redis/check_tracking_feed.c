@@ -1,11 +1,13 @@
 //  check_tracking_feed: CLIENT TRACKING gets a map's changes without touching the operator's settings.
 //  SPDX-License-Identifier: MPL-2.0
+#include "cluster/view/database_events.h"
 #include "cluster/view/map_settings_text.h"
 #include "lib/redis_rig.h"
 #include "lib/test.h"
 #include "storage/feeds/key_event.h"
 #include "protocol/message.h"
 #include "protocol/topic.h"
+#include "redis/notifications/keyspace_event.h"
 #include "redis/tracking/tracking_feed.h"
 #include "protocol/security/permission.h"
 
@@ -95,21 +97,11 @@ TEST (the_switch_changes_no_setting)
 
 TEST (the_notification_classes_outlast_a_tracking_client)
 {
+    s_map.classes = DATABASE_CLASSES_SET | KEYSPACE_KEYSPACE | KEYSPACE_EXPIRED;
     s_publish_view ();
-    redis_rig_words (&s_rig, "CONFIG SET notify-keyspace-events Kx", "+OK");
     s_apply_request ();
     s_publish_view ();
     redis_rig_words (&s_rig, "CONFIG GET notify-keyspace-events", S_CLASSES ("xK"));
-}
-
-TEST (a_setting_that_was_replaced_before_any_view_showed_it_ends)
-{
-    s_publish_view ();
-    redis_rig_words (&s_rig, "CONFIG SET notify-keyspace-events Kg", "+OK");
-    s_map.events = 0;
-    s_publish_view ();
-    redis_rig_words (&s_rig, "CONFIG GET notify-keyspace-events",
-                     "*2\r\n$22\r\nnotify-keyspace-events\r\n$0\r\n");
 }
 
 TEST (tracking_listens_only_to_its_own_channel)

@@ -8,6 +8,7 @@
 #include "protocol/status.h"
 #include "cluster/cluster_impl.h"
 #include "cluster/membership/recovery.h"
+#include "cluster/membership/view_barrier.h"
 #include "forced_quorum.h"
 #include "map_admin.h"
 #include "master_choice.h"
@@ -760,7 +761,9 @@ static void
 s_send (cluster_t *self, admin_t *admin)
 {
     admin->sent_at = self->now;
-    if (consensus_coordinates (self))
+    if (admin->barrier)
+        view_barrier_ask (self, admin->barrier);
+    else if (consensus_coordinates (self))
         s_request (self, self->id, admin->number, buf_bytes (&admin->words));
     else if (self->known)
         admin_post (self, PEER_MESSAGE (ADMIN, .number = admin->number, .words = buf_bytes (&admin->words)));
@@ -833,6 +836,8 @@ cluster_admin (cluster_t *self, const bytes_t *words, size_t count, uint64_t now
         return 0;
     admin->number = ++self->admin_number;
     admin->answered = false;
+    admin->barrier = count == 1 && bytes_is (words[0], "barrier") && self->known ? self->known->view->version
+                                                                                 : 0;
     admin->until = self->now + CLUSTER_ADMIN_MS;
     bytes_t checked[CLUSTER_WORDS_MAX];
     if (s_words_of (buf_bytes (&admin->words), checked) == 0)
@@ -859,9 +864,13 @@ cluster_answer (cluster_t *self, uint64_t number, unsigned *status, const char *
         admin_t *admin = &self->admins[index];
         if (admin->number != number || number == 0)
             continue;
+        if (!admin->answered && admin->barrier && view_barrier_is_passed (self, admin->barrier))
+            s_settle (self, admin, ZGRID_OK, "");
         if (!admin->answered && self->now >= admin->until)
             s_settle (self, admin, ZGRID_TIMEOUT,
-                      "no coordinator answered in time; the request may still take effect");
+                      admin->barrier
+                          ? "not all members have confirmed the change; run `zgrid check`, and try again"
+                          : "no coordinator answered in time; the request may still take effect");
         if (!admin->answered)
             return false;
         *status = admin->status;

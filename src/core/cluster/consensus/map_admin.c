@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "protocol/feature.h"
 #include "protocol/status.h"
 #include "cluster/view/map_change.h"
 
@@ -43,11 +44,13 @@ s_change (const view_t *view, map_settings_t *map, const bytes_t *words, size_t 
           char why[MAP_SENTENCE_MAX])
 {
     uint8_t events = map->events;
-    if (events && map_settings_has_only_events (map))
+    if ((events || map->classes) && map_settings_has_only_events (map))
         *map->name = 0;
     unsigned status = map_settings_change (map, view->copies, words, count, why);
     if (!*map->name && map->mode == MAP_AP && map->events == events)
         map->events = 0;
+    if (map->mode == MAP_AP || view->level < FEATURE_KEYSPACE_CLASSES)
+        map->classes = 0;
     return status;
 }
 
@@ -108,7 +111,7 @@ map_admin_set_events (view_t *view, const database_events_t *events, bool *chang
     for (uint32_t database = 0; database < events->count; database++) {
         if (!database_events_change (events, view, database, &map))
             continue;
-        if (!map.events && map_settings_has_only_events (&map))
+        if (!map.events && !map.classes && map_settings_has_only_events (&map))
             view_remove_map (view, bytes_str (map.name));
         else if (!view_set_map (view, &map))
             return s_refuse (why, ZGRID_NOMEM, "out of memory");

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "base/text/args.h"
 #include "base/text/quantity.h"
 #include "protocol/status.h"
 
@@ -277,6 +278,11 @@ map_settings_change (map_settings_t *self, uint8_t copies, const bytes_t *words,
             self->tracking = 1;
             continue;
         }
+        if (at + 1 < count && bytes_is (words[at], MAP_CLASSES_NAME) && word_uint (words[at + 1], &value)
+            && value <= UINT16_MAX) {
+            self->classes = (uint16_t) value;
+            continue;
+        }
         if (number == MAP_SETTINGS) {
             map_settings_unknown (words[at], why);
             return ZGRID_MALFORMED;
@@ -286,6 +292,8 @@ map_settings_change (map_settings_t *self, uint8_t copies, const bytes_t *words,
             return ZGRID_MALFORMED;
         }
         map_settings_put (self, number, value);
+        if (number == MAP_SETTING_events)
+            self->classes = 0;
         if (number == MAP_SETTING_min_sync)
             copies_wanted = value;
     }
@@ -314,6 +322,7 @@ void
 map_settings_reset (map_settings_t *self)
 {
     self->tracking = 0; // A gateway that still needs it turns it on again
+    self->classes = 0;
     for (unsigned number = 0; number < MAP_SETTINGS; number++)
         if (number != MAP_SETTING_mode && number != MAP_SETTING_protected
             && !(number == MAP_SETTING_min_sync && self->protected && self->mode == MAP_CP))

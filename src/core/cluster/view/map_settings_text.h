@@ -13,6 +13,8 @@ typedef enum {
 
 //  The switch of CLIENT TRACKING, which gateways turn on with the words "tracking" "on".
 #define MAP_TRACKING_NAME "tracking"
+//  Gateways set notify-keyspace-events with "classes" NUMBER. That follows "events", which clears them.
+#define MAP_CLASSES_NAME "classes"
 
 enum {
 #define MAP_SETTINGS_FOR_OPERATORS

@@ -162,6 +162,14 @@ redis_connection_admits_anonymous (const redis_connection_t *connection);
 void
 redis_connection_resume (redis_connection_t *self);
 
+//  True while an unauthenticated client waits for a reply, which may be that to AUTH. Its next command is not
+//  parsed until then, because the limits on arguments depend on the result.
+static inline bool
+redis_connection_is_logging_in (const redis_connection_t *self)
+{
+    return !self->authenticated && self->first;
+}
+
 //  True: wait for output to drain or for the grid.
 bool
 redis_connection_is_full (const redis_connection_t *self);

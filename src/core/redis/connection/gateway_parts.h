@@ -19,7 +19,6 @@ typedef struct {
     struct deliveries *deliveries;
     struct celery_results *celery_results;
     struct sentinel_events *sentinel_events;
-    struct notify *notify;
     struct tracking *tracking;     // NULL while no client uses it
     struct scripting *scripting;   // NULL until a script or sandbox needs it
     const script_player_t *player; // Set together with `scripting`

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "connection_impl.h"
 #include "gateway_impl.h"
+#include "redis/node/sentinel_names.h"
 #include "upstream.h"
 
 #define S_READ_SIZE 16384 // Minimum space for a read
@@ -58,12 +59,10 @@ redis_connection_set_user (redis_connection_t *self, const user_t *user)
 void
 redis_connection_forget_user (redis_connection_t *self)
 {
-    bool free = !*self->gateway->context.config.password;
-    const user_t *user = self->gateway->context.users ? users_default (self->gateway->context.users) : NULL;
     if (self->gateway->context.users)
-        redis_connection_set_user (self, user == &user_member && !free ? NULL : user);
+        redis_connection_set_user (self, users_default (self->gateway->context.users));
     else
-        redis_connection_authenticate (self, free);
+        redis_connection_authenticate (self, true);
 }
 
 void
@@ -278,6 +277,9 @@ bool
 redis_connection_wants (const redis_connection_t *self)
 {
     if (self->state >= CONNECTION_CLOSING)
+        return false;
+    //  Reading ahead would use up the memory that all unauthenticated clients share.
+    if (redis_connection_is_logging_in (self) && self->read < self->input.size)
         return false;
     return self->input.size - self->read < self->gateway->context.config.input_max
            || !(self->state == CONNECTION_BEHIND || self->state == CONNECTION_PAUSED

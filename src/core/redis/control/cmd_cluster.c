@@ -8,6 +8,7 @@
 #include "protocol/slot.h"
 #include "redis/topology/cluster_redirect.h"
 #include "redis/commands/commands.h"
+#include "redis/node/gateway_context.h"
 #include "redis/topology/slots.h"
 #include "base/msgpack_reader.h"
 #include "base/text/args.h"
@@ -42,12 +43,34 @@ s_settle_roles (s_runs_t *all, node_id_t *nodes)
     all->count = kept;
 }
 
+//  Any member can answer reads for a sole master, because it forwards them.
+static bool
+s_follows_sole_master (const redis_request_t *request, const member_t *member)
+{
+    node_id_t master = gateway_sole_master (request_gateway (request));
+    return master && member->id != master && member->gateway_port && !member->witness
+           && member->status != MEMBER_SUSPECT;
+}
+
+//  The only range of a standalone node or a sole master. From its replicas, clients learn whom else to ask.
+static slots_t
+s_all_slots (const redis_request_t *request)
+{
+    const view_t *view = request_view (request);
+    node_id_t master = gateway_sole_master (request_gateway (request));
+    slots_t run = { .last = SLOT_COUNT - 1, .master = master ? master : request_config (request)->node };
+    for (uint32_t at = 0; master && at < view->members_count && run.count < VIEW_REPS_MAX; at++)
+        if (s_follows_sole_master (request, &view->members[at]))
+            run.replicas[run.count++] = view->members[at].id;
+    return run;
+}
+
 //  False: out of memory; an error was sent.
 static bool
 s_collect (redis_request_t *request, s_runs_t *all)
 {
-    const view_t *view = request_view (request);
-    slots_t run = { .last = SLOT_COUNT - 1, .master = request_config (request)->node };
+    const view_t *view = gateway_sole_master (request_gateway (request)) ? nullptr : request_view (request);
+    slots_t run = s_all_slots (request);
     uint32_t partition = 0, count = view ? 0 : 1;
     while (view && slots_next (view, request_config (request)->node, &partition, &run))
         count++;
@@ -57,7 +80,7 @@ s_collect (redis_request_t *request, s_runs_t *all)
         mem_free (all->runs);
         return request_fail (request, "ERR out of memory");
     }
-    if (!view) // This node serves all slots
+    if (!view)
         all->runs[all->count++] = run;
     for (partition = 0; view && slots_next (view, request_config (request)->node, &partition, &run);)
         all->runs[all->count++] = run;
@@ -217,13 +240,18 @@ s_add_node (redis_request_t *request, buf_t *out, const member_t *member)
 {
     node_id_t node = member ? member->id : request_config (request)->node;
     bool suspect = member && member->status == MEMBER_SUSPECT;
-    char id[SLOTS_ID_SIZE + 1], text[VIEW_HOST_MAX + 160];
+    char id[SLOTS_ID_SIZE + 1], master[SLOTS_ID_SIZE + 1] = "-", text[VIEW_HOST_MAX + 240];
     cluster_place_t place;
     cluster_place (request, member, &place);
     slots_id (node, id);
-    snprintf (text, sizeof text, "%s %s:%u@%u %smaster%s - 0 0 %llu %s", id, place.host, place.port,
+    node_id_t sole_master = gateway_sole_master (request_gateway (request));
+    bool is_replica = sole_master && node != sole_master;
+    if (is_replica)
+        slots_id (sole_master, master);
+    snprintf (text, sizeof text, "%s %s:%u@%u %s%s%s %s 0 0 %llu %s", id, place.host, place.port,
               member ? member->beacon_port : 0, node == request_config (request)->node ? "myself," : "",
-              suspect ? ",fail?" : "", (unsigned long long) (member ? member_returns (member) : 0),
+              is_replica ? "slave" : "master", suspect ? ",fail?" : "", master,
+              (unsigned long long) (member ? member_returns (member) : 0),
               suspect ? "disconnected" : "connected");
     buf_add_text (out, text);
 }
@@ -307,6 +335,8 @@ cmd_cluster_info (redis_request_t *request)
     }
     for (uint32_t at = 0; view && at < view->members_count; at++)
         size += view->members[at].actors > 0;
+    if (gateway_sole_master (request_gateway (request)))
+        size = 1;
     if (!view)
         assigned = SLOT_COUNT;
     cluster_note_probe (request_gateway (request));
@@ -367,7 +397,10 @@ cmd_cluster_replicas (redis_request_t *request)
     if (!is)
         return;
     uint32_t count = 0;
-    for (uint32_t partition = 0; view && partition < view->partitions; partition++) {
+    node_id_t sole_master = gateway_sole_master (request_gateway (request));
+    for (uint32_t at = 0; sole_master && node == sole_master && at < view->members_count; at++)
+        count += is[at] = s_follows_sole_master (request, &view->members[at]);
+    for (uint32_t partition = 0; view && !sole_master && partition < view->partitions; partition++) {
         const part_t *part = &view->parts[partition];
         for (unsigned rep = 0; part->primary == node && rep < part->reps_count; rep++) {
             const member_t *member = view_member (view, part->reps[rep]);

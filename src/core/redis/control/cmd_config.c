@@ -12,9 +12,9 @@
 #include "redis/commands/commands.h"
 #include "cmd_config.h"
 #include "redis/connection/gateway_access.h"
-#include "redis/tracking/notify.h"
 #include "redis/gateway/gateway.h"
 #include "redis/notifications/keyspace_event.h"
+#include "protocol/feature.h"
 #include "protocol/status.h"
 
 #define S_WORDS_MAX 256 // Arguments of CONFIG GET: each is matched against all names
@@ -91,6 +91,16 @@ s_sync (const gateway_t *gateway)
     return strcmp (sync, "second") == 0 ? "everysec" : sync;
 }
 
+//  notify-keyspace-events, or else the classes that correspond to the events of database 0.
+static uint32_t
+s_classes (const gateway_t *gateway)
+{
+    const map_settings_t *map = gateway_map_settings (gateway, 0);
+    if (!map)
+        return 0;
+    return map->classes ? map->classes & (DATABASE_CLASSES_SET - 1U) : keyspace_classes_of (map->events);
+}
+
 //  The value of a setting; text has CONFIG_ROOM.
 static const char *
 s_value (const gateway_t *gateway, size_t place, char *text)
@@ -101,7 +111,7 @@ s_value (const gateway_t *gateway, size_t place, char *text)
     if (tuned)
         return tuned;
     if (strcmp (name, "notify-keyspace-events") == 0)
-        return keyspace_classes_write (notify_classes (gateway), text);
+        return keyspace_classes_write (s_classes (gateway), text);
     if (strcmp (name, "slowlog-log-slower-than") == 0) {
         const char *slow = s_node_setting (gateway, "stats.slow");
         return *slow && strcmp (slow, "0") != 0 ? slow : "-1";
@@ -282,30 +292,50 @@ s_tune (void *arg, gateway_t *gateway)
 }
 
 static void
-s_set_classes (void *arg, gateway_t *gateway)
+s_fail_reply (redis_request_t *request, const reply_t *reply, size_t place)
 {
-    notify_set_classes (gateway, *(const uint32_t *) arg);
+    char why[WIRE_ERROR_MAX];
+    wire_reply_text (reply, why);
+    s_fail_set (request, place, *why ? why : status_text ((int) reply->status));
 }
 
 static void
-s_settle_classes (void *arg, gateway_t *gateway)
+s_reached_members (redis_request_t *request, const reply_t *reply, uint64_t place)
 {
-    (void) arg;
-    notify_settle (gateway);
+    if (reply->status == ZGRID_OK)
+        request_ok (request);
+    else
+        s_fail_reply (request, reply, place);
+}
+
+//  The client's next write may go to any member. This is also needed if the command has changed nothing,
+//  because another client may have sent the same one a moment earlier.
+static void
+s_await_members (redis_request_t *request, size_t place)
+{
+    if (gateway_is_standalone (request_gateway (request))) {
+        request_ok (request);
+        return;
+    }
+    buf_t *words = request_scratch (request);
+    buf_reset (words);
+    wire_add_array (words, 1);
+    wire_add_text (words, "barrier");
+    grid_request_t record = { .op = OP_ADMIN, .value = { .kind = VALUE_TREE, .bytes = buf_bytes (words) } };
+    if (words->failed)
+        request_fail (request, "ERR out of memory");
+    else
+        request_send (request, &record, s_reached_members, place);
 }
 
 //  The cluster's answer to one request for events.
 static void
 s_notified (redis_request_t *request, const reply_t *reply, uint64_t place)
 {
-    char why[WIRE_ERROR_MAX];
-    if (reply->status != ZGRID_OK || request_pending (request) == 0)
-        gateway_visit (request_gateway (request), s_settle_classes, NULL);
-    if (reply->status != ZGRID_OK) {
-        wire_reply_text (reply, why);
-        s_fail_set (request, place, *why ? why : status_text ((int) reply->status));
-    } else if (request_pending (request) == 0)
-        request_ok (request);
+    if (reply->status != ZGRID_OK)
+        s_fail_reply (request, reply, place);
+    else if (request_pending (request) == 0)
+        s_await_members (request, place);
 }
 
 //  Changes all databases in one request, because the coordinator queues only a few. Returns false if an error
@@ -329,18 +359,23 @@ s_notify_all (redis_request_t *request, size_t place, const database_events_t *c
     return request_send (request, &record, s_notified, place);
 }
 
-//  Makes the databases publish the events. Those that were used here publish no others afterward. Returns
-//  false if an error was sent.
-static bool
+//  Makes the databases publish the events, and answers the command. Those that were used here publish no
+//  others afterward.
+static void
 s_notify (redis_request_t *request, size_t place, uint32_t classes)
 {
     gateway_t *gateway = request_gateway (request);
     gateway_group_t *group = gateway_group (gateway);
     const view_t *view = request_view (request);
+    const map_settings_t *first = gateway_map_settings (gateway, 0);
+    bool has_classes = view && view->level >= FEATURE_KEYSPACE_CLASSES;
     const database_events_t change = { .name = bytes_str (gateway_config (gateway)->map),
                                        .count = gateway_config (gateway)->databases,
-                                       .before = notify_events (gateway),
-                                       .after = keyspace_classes_events (classes) };
+                                       .before = first ? first->events : 0,
+                                       .after = keyspace_classes_events (classes),
+                                       .classes = has_classes ? (uint16_t) (classes | DATABASE_CLASSES_SET)
+                                                              : 0 };
+    uint16_t stored = view ? database_events_classes (&change, view, change.after) : 0;
     buf_t name = BUF_INIT;
     bool good = !view || s_notify_all (request, place, &change);
     for (uint32_t at = 0; good && at < 64 && at < change.count; at++) {
@@ -351,19 +386,20 @@ s_notify (redis_request_t *request, size_t place, uint32_t classes)
         if (view && (is_changed ? &map : view_map (view, buf_bytes (&name)))->events == change.after)
             continue;
         grid_request_t record = { .op = OP_ADMIN,
-                                  .value = keyspace_event_order (buf_bytes (&name), change.after,
+                                  .value = keyspace_event_order (buf_bytes (&name), change.after, stored,
                                                                  request_scratch (request)) };
         good = request_send (request, &record, s_notified, place);
     }
     buf_clear (&name);
-    gateway_visit (gateway, s_set_classes, &classes);
-    return good;
+    if (good && request_pending (request) == 0)
+        s_await_members (request, place);
 }
 
 void
 cmd_config_set (redis_request_t *request)
 {
-    uint32_t count = request_count (request), classes;
+    uint32_t count = request_count (request), classes = 0;
+    size_t events_place = S_COUNT;
     if (count % 2 || count > 2 + 2 * S_COUNT) {
         request_fail_syntax (request);
         return;
@@ -382,10 +418,12 @@ cmd_config_set (redis_request_t *request)
             return;
         }
         if (strcmp (s_settings[place].name, "notify-keyspace-events") == 0
-            && keyspace_classes_read (value, &classes) && !s_notify (request, place, classes))
-            return;
+            && keyspace_classes_read (value, &classes))
+            events_place = place;
     }
-    if (request_pending (request) == 0)
+    if (events_place < S_COUNT)
+        s_notify (request, events_place, classes);
+    else
         request_ok (request);
 }
 

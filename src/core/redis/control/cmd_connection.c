@@ -40,49 +40,35 @@ cmd_echo (redis_request_t *request)
     request_done (request);
 }
 
-//  Takes the same time for each password of a given length, so that timing reveals only the length.
+//  True if any password is accepted for this name, as in Redis without requirepass. That applies to "default"
+//  if there are no users, or if guests may do everything.
 static bool
-s_is_password (const gateway_t *gateway, bytes_t given)
+s_needs_no_password (const gateway_t *gateway, bytes_t name)
 {
-    bytes_t password = bytes_str (gateway_config (gateway)->password);
-    uint8_t differs = given.size != password.size;
-    for (size_t at = 0; at < given.size; at++)
-        differs |= given.data[at] ^ password.data[password.size ? at % password.size : 0];
-    return !differs;
-}
-
-//  Without users the only one is "default".
-static bool
-s_is_user (const gateway_t *gateway, bytes_t user, bytes_t password)
-{
-    bool good = s_is_password (gateway, password) || !*gateway_config (gateway)->password;
-    return bytes_equal (user, bytes_str ("default")) && good;
-}
-
-//  True if the password of the configuration decides: without users, and while guests may do everything, for
-//  the user that has no line of his own then.
-static bool
-s_is_plain (const gateway_t *gateway, bytes_t user)
-{
-    return !gateway_users (gateway)
-           || (users_default (gateway_users (gateway)) == &user_member
-               && bytes_equal (user, bytes_str ("default")));
+    return bytes_is (name, "default")
+           && (!gateway_users (gateway) || users_default (gateway_users (gateway)) == &user_member);
 }
 
 static void
 s_log_in (redis_connection_t *connection, const user_t *user)
 {
+    if (!gateway_users (connection->gateway))
+        return;
     redis_connection_set_user (connection, user);
     tracking_user_changed (connection);
 }
 
+//  Calls `then` with the user, or with NULL if the name or password is wrong.
 static void
-s_admit_plain (redis_connection_t *connection)
+s_check_login (redis_request_t *request, bytes_t name, bytes_t password, proof_fn *then)
 {
-    if (gateway_users (connection->gateway))
-        s_log_in (connection, &user_member);
+    const gateway_t *gateway = request_gateway (request);
+    if (s_needs_no_password (gateway, name))
+        then (request, &user_member);
+    else if (gateway_users (gateway))
+        proof_check (request, name, password, then);
     else
-        redis_connection_authenticate (connection, true);
+        then (request, nullptr);
 }
 
 static const char s_wrong[] = "WRONGPASS invalid username-password pair or user is disabled.";
@@ -104,32 +90,18 @@ cmd_auth (redis_request_t *request)
 {
     const gateway_t *gateway = request_gateway (request);
     uint32_t count = request_count (request);
-    bool good;
     if (count > 3) {
         request_fail_syntax (request);
         return;
     }
     bytes_t name = count == 2 ? bytes_str ("default") : request_arg (request, 1);
-    bool plain = s_is_plain (gateway, name);
-    if (count == 2
-        && (plain ? !*gateway_config (gateway)->password : users_default (gateway_users (gateway)) != NULL)) {
+    if (count == 2 && (!gateway_users (gateway) || users_default (gateway_users (gateway)))) {
         request_fail (request,
                       "ERR AUTH <password> called without any password configured for the default user. Are "
                       "you sure your configuration is correct?");
         return;
     }
-    if (!plain) {
-        proof_check (request, name, request_arg (request, count - 1), s_auth_proven);
-        return;
-    }
-    good = count == 2 ? s_is_password (gateway, request_arg (request, 1))
-                      : s_is_user (gateway, name, request_arg (request, 2));
-    if (!good) {
-        request_fail (request, s_wrong);
-        return;
-    }
-    s_admit_plain (request_connection (request));
-    request_ok (request);
+    s_check_login (request, name, request_arg (request, count - 1), s_auth_proven);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -231,21 +203,13 @@ s_hello_proven (redis_request_t *request, const user_t *user)
 void
 cmd_hello (redis_request_t *request)
 {
-    const gateway_t *gateway = request_gateway (request);
     s_hello_t hello = { 0 };
     if (!s_read_hello (request, &hello) || !sentinel_check_handshake (request))
         return;
-    if (hello.has_user && !s_is_plain (gateway, hello.user)) {
-        proof_check (request, hello.user, hello.password, s_hello_proven);
-        return;
-    }
-    if (hello.has_user && !s_is_user (gateway, hello.user, hello.password)) {
-        request_fail (request, s_wrong);
-        return;
-    }
     if (hello.has_user)
-        s_admit_plain (request_connection (request));
-    s_greet (request, &hello);
+        s_check_login (request, hello.user, hello.password, s_hello_proven);
+    else
+        s_greet (request, &hello);
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -97,7 +97,7 @@ replication_describe_sentinel (const redis_request_t *request, buf_t *out)
                        "sentinel_scripts_queue_length:0\r\nsentinel_simulate_failure_flags:0\r\n");
     if (has_master)
         text_printf (out, "master0:name=%s,status=%s,address=%s:%u,slaves=%u,sentinels=%u\r\n",
-                     sentinel_listed_names (gateway), master.server.is_down ? "odown" : "ok",
+                     sentinel_master_name (gateway), master.server.is_down ? "odown" : "ok",
                      master.server.place.host, master.server.place.port,
                      sentinel_count (gateway, &master, SENTINEL_REPLICAS, true),
                      sentinel_count (gateway, &master, SENTINEL_SENTINELS, true) + 1);
@@ -152,7 +152,7 @@ cmd_role (redis_request_t *request)
             resp_write_array (writer, 2);
             resp_write_text (writer, "sentinel");
             resp_write_array (writer, 1);
-            resp_write_text (writer, sentinel_listed_names (request_gateway (request)));
+            resp_write_text (writer, sentinel_master_name (request_gateway (request)));
             break;
     }
     request_done (request);

@@ -170,13 +170,18 @@ s_list (redis_request_t *request, sentinel_list_t list)
 //  ------------------------------------------------------------------------------------------------
 //  Subcommands
 
+static bool
+s_names_master (const redis_request_t *request)
+{
+    return bytes_is (request_arg (request, 2), sentinel_master_name (request_gateway (request)));
+}
+
 static void
 s_address (redis_request_t *request)
 {
     resp_writer_t writer = request_writer (request);
     sentinel_master_t master;
-    if (sentinel_accept_name (request_gateway (request), request_arg (request, 2))
-        && sentinel_find_master (request, &master)) {
+    if (s_names_master (request) && sentinel_find_master (request, &master)) {
         resp_write_array (writer, 2);
         resp_write_text (writer, master.server.place.host);
         s_write_digits (writer, master.server.place.port);
@@ -200,16 +205,10 @@ static void
 s_masters (redis_request_t *request)
 {
     sentinel_master_t master;
-    const char *names = sentinel_find_master (request, &master)
-                            ? sentinel_listed_names (request_gateway (request))
-                            : "";
-    uint32_t count = 0;
-    bytes_t name;
-    for (const char *rest = names; sentinel_names_next (&rest, &name);)
-        count++;
-    resp_write_array (request_writer (request), count);
-    while (sentinel_names_next (&names, &name))
-        s_write_master (request, &master, name);
+    bool has_master = sentinel_find_master (request, &master);
+    resp_write_array (request_writer (request), has_master);
+    if (has_master)
+        s_write_master (request, &master, bytes_str (sentinel_master_name (request_gateway (request))));
     request_done (request);
 }
 
@@ -254,7 +253,7 @@ s_help (redis_request_t *request)
         "MASTER <name>",
         "    Describe that member.",
         "MASTERS",
-        "    Describe it once for each name in gateway.sentinel_names.",
+        "    The same, as a list with one element.",
         "MYID",
         "    Return this member's ID.",
         "REPLICAS <name>",
@@ -316,10 +315,8 @@ cmd_sentinel (redis_request_t *request)
         request_fail_arity (request);
     else {
         request_connection (request)->uses_sentinel = true;
-        gateway_t *gateway = request_gateway (request);
-        gateway_group (gateway)->has_sentinel_clients = true;
-        if (!table[at].has_name || table[at].run == s_address
-            || sentinel_accept_name (gateway, request_arg (request, 2)))
+        gateway_group (request_gateway (request))->has_sentinel_clients = true;
+        if (!table[at].has_name || table[at].run == s_address || s_names_master (request))
             table[at].run (request);
         else
             request_fail (request, "ERR No such master with that name");

@@ -441,7 +441,8 @@ s_execute_all (redis_connection_t *self)
     size_t used = 0;
     uint32_t count;
     while (self->state < CONNECTION_CLOSING && self->read < self->input.size) {
-        if (self->batching.current || redis_connection_is_full (self))
+        if (self->batching.current || redis_connection_is_logging_in (self)
+            || redis_connection_is_full (self))
             return CONNECTION_BEHIND;
         bytes_t rest = bytes_of (self->input.data + self->read, self->input.size - self->read);
         resp_step_t step = resp_next (self->resp, rest, &used);

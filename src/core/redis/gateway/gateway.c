@@ -12,7 +12,6 @@
 #include "redis/blocking/delivery.h"
 #include "redis/connection/gateway_impl.h"
 #include "router/pubsub/backlog.h"
-#include "redis/tracking/notify.h"
 #include "redis/blocking/celery_results.h"
 #include "redis/tracking/tracking.h"
 #include "redis/protocol/script_text.h"
@@ -59,10 +58,18 @@ s_lost (void *arg, void *owner)
 {
     gateway_t *self = arg;
     redis_connection_t *connection = owner;
-    if (!gateway_hides_cluster (self) || connection->state == CONNECTION_DEAD)
+    if (connection->state == CONNECTION_DEAD)
         return;
     self->context.stats.subscribers_dropped++;
     redis_connection_close (connection, CONNECTION_DEAD);
+}
+
+//  This gateway produces the Sentinel events itself, so a gap between members cannot affect them.
+static void
+s_gap (void *arg, void *owner)
+{
+    if (!sentinel_only_awaits_events (owner))
+        s_lost (arg, owner);
 }
 
 //  Encodes the message once for all its receivers.
@@ -116,7 +123,6 @@ typedef struct {
     deliveries_t deliveries;
     celery_results_t celery_results;
     sentinel_events_t sentinel_events;
-    notify_t notify;
 } s_allocation_t;
 
 gateway_t *
@@ -129,8 +135,7 @@ gateway_new (const gateway_config_t *config, const gateway_port_t *port)
     self->parts = (gateway_parts_t) { .blocking = &all->blocking,
                                       .deliveries = &all->deliveries,
                                       .celery_results = &all->celery_results,
-                                      .sentinel_events = &all->sentinel_events,
-                                      .notify = &all->notify };
+                                      .sentinel_events = &all->sentinel_events };
     TAILQ_INIT (&self->connections);
     TAILQ_INIT (&self->deferred);
     TAILQ_INIT (&self->postponed);
@@ -154,8 +159,7 @@ gateway_new (const gateway_config_t *config, const gateway_port_t *port)
                                       .databases = config->databases,
                                       .totals = &self->context.group->subscriptions,
                                       .index = port->index };
-    subscriptions_port_t functions = { self, port->follow ? s_follow : NULL, s_message, s_settled,
-                                       gateway_hides_cluster (self) ? s_lost : NULL };
+    subscriptions_port_t functions = { self, port->follow ? s_follow : NULL, s_message, s_settled, s_gap };
     memcpy (wanted.seed, config->seed, sizeof wanted.seed);
     self->subscriptions = subscriptions_new (&wanted, &functions);
     wanted.subscriptions_max = SENTINEL_SUBSCRIPTIONS_MAX;
@@ -249,6 +253,15 @@ s_has_same_owners (const view_t *a, const view_t *b)
     return same;
 }
 
+static void
+s_apply_classes (gateway_t *self)
+{
+    for (uint32_t database = 0; database < self->context.config.databases; database++) {
+        const map_settings_t *map = gateway_map_settings (self, database);
+        subscriptions_set_classes (self->subscriptions, database, map ? map->classes : 0);
+    }
+}
+
 void
 gateway_set_view (gateway_t *self, view_t **view_p)
 {
@@ -261,11 +274,12 @@ gateway_set_view (gateway_t *self, view_t **view_p)
     view_t *before = self->context.view;
     self->context.view = *view_p;
     *view_p = NULL;
+    self->context.sole_master = cluster_choose_sole_master (self);
     order_note_view (self);
     sentinel_view_changed (self, before);
     view_destroy (&before);
     commits_set_view (self->parts.commits, self->context.view, self->context.moment.now);
-    notify_check (self);
+    s_apply_classes (self);
     if (self->parts.tracking)
         tracking_set_view (self->parts.tracking);
 }

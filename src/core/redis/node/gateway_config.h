@@ -34,7 +34,6 @@ typedef struct {
     uint32_t databases;
     uint32_t partitions;         // Of the cluster
     uint32_t routers, actors;    // Of this node; 0 counts as 1
-    const char *password;        // "": no AUTH needed
     gateway_redirect_t redirect; // Which clients get MOVED
     uint32_t connections_max;    // Maximum number of connections
     uint32_t requests_max;       // Unanswered commands of one connection: 4,096
@@ -70,7 +69,7 @@ typedef struct {
     const char *version;                        // Of Redis, as reported to clients; NULL: GATEWAY_VERSION
     bool sentinel_mode, single_mode;            // gateway.mode
     uint32_t server_port;                       // The local port of gateway.endpoint
-    const char *sentinel_names;                 // Comma-separated; NULL or "": not configured
+    const char *sentinel_name;                  // Of the master; NULL or "": not configured
     bool accepts_plaintext;                     // Users may log in from other hosts without TLS
     bool sentinel_anonymous;                    // Sentinel clients need no AUTH
     uint64_t (*clock) (void); // Nanoseconds, for timing commands; NULL: gateway_clock's time

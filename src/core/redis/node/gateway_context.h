@@ -21,6 +21,7 @@ typedef struct {
     gateway_stats_t stats;
     timestamps_t moment;
     view_t *view;
+    node_id_t sole_master;
     const users_t *users;
     uint64_t users_changes;
     hash_secret_t secret;
@@ -85,7 +86,14 @@ gateway_view (const gateway_t *self)
     return gateway_context (self)->view;
 }
 
-//  Returns NULL if there are no users, in which case the password of the configuration applies.
+//  The master of all slots according to cluster_choose_sole_master, or 0 if each primary is a master.
+static inline node_id_t
+gateway_sole_master (const gateway_t *self)
+{
+    return gateway_context (self)->sole_master;
+}
+
+//  Returns NULL if there are no users, in which case no client has to log in.
 static inline const users_t *
 gateway_users (const gateway_t *self)
 {

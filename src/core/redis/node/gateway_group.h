@@ -9,7 +9,6 @@
 #include "router/transactions/committer.h"
 #include "redis/notifications/subscriptions.h"
 #include "working_memory.h"
-#include "sentinel_names.h"
 
 #define GATEWAY_GROUP_MAX 64                // Gateways
 #define GATEWAY_INBOX_BYTES_MAX (16u << 20) // Of the invalidations that wait for one gateway
@@ -49,7 +48,6 @@ typedef struct {
     gateway_inbox_t inboxes[GATEWAY_GROUP_MAX];
     _Atomic bool was_probed;           // See gateway_port_t.probed
     _Atomic bool has_sentinel_clients; // SENTINEL has been used since the start
-    sentinel_names_t sentinel_names;
     subscriptions_totals_t sentinel_subscriptions;
 } gateway_group_t;
 

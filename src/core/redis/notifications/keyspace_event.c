@@ -140,14 +140,17 @@ keyspace_classes_of (unsigned events)
 }
 
 value_t
-keyspace_event_order (bytes_t map, unsigned events, buf_t *tree)
+keyspace_event_order (bytes_t map, unsigned events, uint16_t classes, buf_t *tree)
 {
     char text[MAP_WORD_MAX];
     buf_reset (tree);
-    wire_add_array (tree, 4);
+    wire_add_array (tree, classes ? 6 : 4);
     wire_add_text (tree, "map");
     wire_add_bytes (tree, map);
     wire_add_named_text (tree, "events", map_setting_print (MAP_SETTING_events, events, text));
+    snprintf (text, sizeof text, "%u", (unsigned) classes);
+    if (classes)
+        wire_add_named_text (tree, MAP_CLASSES_NAME, text);
     return (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (tree) };
 }
 

@@ -45,9 +45,10 @@ keyspace_classes_events (uint32_t classes);
 uint32_t
 keyspace_classes_of (unsigned events);
 
-//  The value of the ADMIN that has a map publish these events: it points into `tree`.
+//  The value of the ADMIN that has a map publish these events: it points into `tree`. `classes` is
+//  the map setting of that name.
 value_t
-keyspace_event_order (bytes_t map, unsigned events, buf_t *tree);
+keyspace_event_order (bytes_t map, unsigned events, uint16_t classes, buf_t *tree);
 
 typedef struct {
     const char *event; // Redis's name: "set", "del", "expired", "evicted"…

@@ -21,12 +21,12 @@ subscriptions_new (const subscriptions_config_t *config, const subscriptions_por
     self->config = *config;
     self->port = *port;
     hash_secret (&self->secret, config->seed);
-    self->event_classes = UINT32_MAX;
+    self->event_classes = mem_alloc_zero ((size_t) config->databases + 1, sizeof (uint16_t));
     self->serial = hash_key (&self->secret, bytes_str ("rounds")) + config->index;
     self->event_subscribers = mem_alloc_zero ((size_t) config->databases + 1, sizeof (uint32_t));
     self->event_tallies = mem_alloc_zero ((size_t) config->databases + 1, sizeof (uint64_t));
     self->event_dedups = mem_alloc_zero ((size_t) config->databases + 1, sizeof (event_dedup_t));
-    if (!self->event_subscribers || !self->event_tallies || !self->event_dedups)
+    if (!self->event_subscribers || !self->event_tallies || !self->event_dedups || !self->event_classes)
         subscriptions_destroy (&self);
     return self;
 }
@@ -41,6 +41,7 @@ subscriptions_destroy (subscriptions_t **self_p)
     hash_table_clear (&self->pairs, NULL);
     mem_free (self->event_subscribers);
     mem_free (self->event_tallies);
+    mem_free (self->event_classes);
     for (uint32_t at = 0; self->event_dedups && at < self->config.databases; at++)
         event_dedup_clear (&self->event_dedups[at]);
     mem_free (self->event_dedups);
@@ -636,9 +637,10 @@ s_check_tallies (subscriptions_t *self, const message_t *report)
 static void
 s_deliver_event (subscriptions_t *self, uint32_t database, const keyspace_event_t *change)
 {
+    uint32_t classes = self->event_classes[database] ? self->event_classes[database] : UINT32_MAX;
     for (int which = 0; which < KEYSPACE_EVENT_CHANNELS; which++) {
         uint32_t channel = which == KEYSPACE_EVENT_SPACE ? KEYSPACE_KEYSPACE : KEYSPACE_KEYEVENT;
-        if (!(self->event_classes & change->class) || !(self->event_classes & channel))
+        if (!(classes & change->class) || !(classes & channel))
             continue;
         message_t reported = { .message = keyspace_event_write (change, (keyspace_event_channel_t) which,
                                                                 database, &self->event_channel) };
@@ -680,9 +682,9 @@ s_deliver_events (subscriptions_t *self, uint32_t database, bytes_t json)
 }
 
 void
-subscriptions_set_classes (subscriptions_t *self, uint32_t classes)
+subscriptions_set_classes (subscriptions_t *self, uint32_t database, uint16_t classes)
 {
-    self->event_classes = classes;
+    self->event_classes[database] = classes;
 }
 
 bool

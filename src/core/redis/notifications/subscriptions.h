@@ -139,9 +139,9 @@ bool
 bool
     subscriber_wait (subscriber_t *self, void *waiter);
 
-//  Which keyspace notifications are delivered: classes of keyspace_event.h. At first all are.
+//  Which keyspace notifications of a database are delivered: classes of keyspace_event.h, or 0 for all.
 void
-    subscriptions_set_classes (subscriptions_t *self, uint32_t classes);
+subscriptions_set_classes (subscriptions_t *self, uint32_t database, uint16_t classes);
 
 //  A message of the pubsub actor: topic and body (protocol/message.h). False: malformed.
 bool

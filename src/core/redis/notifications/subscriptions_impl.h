@@ -59,7 +59,7 @@ struct subscriptions {
     bool follows_tallies;
     uint32_t *event_subscribers; // Per database: number of channels and patterns for keyspace notifications
     buf_t event_key, event_channel;
-    uint32_t event_classes; // keyspace_event.h
+    uint16_t *event_classes; // Per database; see subscriptions_set_classes
     TAILQ_HEAD (, subscriber) waiting;
     uint64_t sent, answered; // Barriers; one at a time is in flight
     uint64_t wanted;         // The last barrier that a connection or subscription needs

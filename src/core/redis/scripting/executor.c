@@ -347,7 +347,7 @@ executor_new (const gateway_config_t *config, const storage_t *storage)
     };
     gateway_config_t own = *config;
     own.partitions = 1;
-    own.map = own.password = "";
+    own.map = "";
     own.redirect = REDIRECT_NEVER;
     own.sentinel_mode = own.single_mode = false;
     own.interpreter = NULL;

@@ -217,7 +217,6 @@ rehearsal_new (const gateway_config_t *config)
     if (!self)
         return NULL;
     own.partitions = 1;
-    own.password = "";
     own.redirect = REDIRECT_NEVER;
     own.sentinel_mode = own.single_mode = false;
     own.interpreter = NULL; // A script that gets here is a built-in lock script

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster/placement/master_role.h"
+#include "protocol/feature.h"
 #include "protocol/slot.h"
 #include "redis/connection/connection_impl.h"
 #include "redis/node/gateway_context.h"
@@ -114,6 +116,33 @@ cluster_plain_place (const gateway_t *gateway, const member_t *member)
     return place;
 }
 
+//  True if the member's port in the topology also serves clients that know only one address.
+static bool
+s_shares_port (const gateway_t *gateway, const member_t *member)
+{
+    gateway_redirect_t redirect = gateway_config (gateway)->redirect;
+    return member->gateway_port && !member->witness
+           && (redirect == REDIRECT_NEVER
+               || (redirect == REDIRECT_AUTO && slots_plain_port (member) == member->gateway_port));
+}
+
+node_id_t
+cluster_choose_sole_master (const gateway_t *gateway)
+{
+    const view_t *view = gateway_view (gateway);
+    if (gateway_is_standalone (gateway) || view->level < FEATURE_SOLE_MASTER)
+        return 0;
+    const member_t *stand_in = nullptr;
+    for (const member_t *member = view->members; member < view->members + view->members_count; member++)
+        if (s_shares_port (gateway, member)
+            && (!stand_in || (stand_in->status == MEMBER_SUSPECT && member->status != MEMBER_SUSPECT)))
+            stand_in = member;
+    if (!stand_in)
+        return 0;
+    const member_t *primary = view_member (view, view->parts[master_role_partition (view)].primary);
+    return primary && primary->gateway_port ? primary->id : stand_in->id;
+}
+
 bool
 cluster_shown (const gateway_t *gateway)
 {
@@ -180,7 +209,7 @@ cluster_adds_up (const redis_request_t *request)
 {
     const view_t *view = gateway_view (request_gateway (request));
     gateway_redirect_t redirect = gateway_config (request_gateway (request))->redirect;
-    return view && view->members_count > 1
+    return view && view->members_count > 1 && !gateway_sole_master (request_gateway (request))
            && (redirect == REDIRECT_ALWAYS
                || (redirect != REDIRECT_NEVER && request_connection (request)->adds_up));
 }
@@ -225,13 +254,14 @@ cluster_check (redis_request_t *request)
         return true;
     const view_t *view = gateway_view (gateway);
     uint32_t partition = slot_partition (slot, view->partitions);
-    node_id_t master = slots_master (view, config->node, partition);
+    node_id_t sole_master = gateway_sole_master (gateway);
+    node_id_t master = sole_master ? sole_master : slots_master (view, config->node, partition);
     if (!master)
         return request_fail_unavailable (request, REDIS_CLUSTERDOWN);
     //  After READONLY a backup accepts reads; it forwards them to the owner
     if (master == config->node
         || (connection->readonly && request_command (request)->flags & COMMAND_READONLY
-            && part_has (&view->parts[partition], config->node)))
+            && (sole_master || part_has (&view->parts[partition], config->node))))
         return true;
     cluster_place_t place;
     cluster_place (request, view_member (view, master), &place);

@@ -52,6 +52,12 @@ bool
 const char *
     cluster_mode_name (const redis_connection_t *connection);
 
+//  A cluster client adds up the keys of all masters, while any other client expects the whole map from one
+//  member. Where both kinds use the same port, they cannot be told apart (ADR 42), and only a topology with a
+//  single master is right for both. Returns that member, or 0 if cluster clients have their own ports.
+node_id_t
+cluster_choose_sole_master (const gateway_t *gateway);
+
 //  True if the client counts and lists keys member by member. CLUSTER SLOTS does not tell: clients send it on
 //  one connection of many, and answers must not depend on which is used. READONLY is sent on each.
 bool

@@ -141,18 +141,18 @@ sentinel_count (const gateway_t *gateway, const sentinel_master_t *master, senti
 }
 
 //  ------------------------------------------------------------------------------------------------
-//  Names
+//  The master's name
 
 static bool
-s_has_names (const gateway_t *gateway)
+s_has_name (const gateway_t *gateway)
 {
-    return gateway_config (gateway)->sentinel_names && *gateway_config (gateway)->sentinel_names;
+    return gateway_config (gateway)->sentinel_name && *gateway_config (gateway)->sentinel_name;
 }
 
 bool
 sentinel_is_configured (const gateway_t *gateway)
 {
-    return gateway_config (gateway)->sentinel_mode || s_has_names (gateway);
+    return gateway_config (gateway)->sentinel_mode || s_has_name (gateway);
 }
 
 bool
@@ -162,23 +162,9 @@ sentinel_is_in_use (const gateway_t *gateway)
 }
 
 const char *
-sentinel_listed_names (const gateway_t *gateway)
+sentinel_master_name (const gateway_t *gateway)
 {
-    return s_has_names (gateway) ? gateway_config (gateway)->sentinel_names : S_DEFAULT_NAME;
-}
-
-bool
-sentinel_accept_name (gateway_t *gateway, bytes_t name)
-{
-    const char *list = sentinel_listed_names (gateway);
-    for (bytes_t listed; sentinel_names_next (&list, &listed);)
-        if (bytes_equal (name, listed))
-            return true;
-    if (gateway_config (gateway)->sentinel_mode)
-        return false;
-    gateway_counters (gateway)->sentinel_names += sentinel_names_add (
-        &gateway_group (gateway)->sentinel_names, name);
-    return true;
+    return s_has_name (gateway) ? gateway_config (gateway)->sentinel_name : S_DEFAULT_NAME;
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -71,13 +71,9 @@ sentinel_is_configured (const gateway_t *gateway);
 bool
 sentinel_is_in_use (const gateway_t *gateway);
 
-//  The comma-separated names that SENTINEL MASTERS lists.
+//  The only name that is answered. A second one would lead another application to the same keys.
 const char *
-sentinel_listed_names (const gateway_t *gateway);
-
-//  Returns false if no master has this name. The default mode accepts any name, and sends events for it.
-bool
-sentinel_accept_name (gateway_t *gateway, bytes_t name);
+sentinel_master_name (const gateway_t *gateway);
 
 //  Called for HELLO. Returns false, after sending an error, if the client should try another Sentinel.
 bool

@@ -32,29 +32,17 @@ s_expects (const redis_connection_t *connection, bytes_t channel)
 }
 
 static void
-s_announce_name (gateway_t *gateway, const s_event_t *event, bytes_t name)
+s_announce (gateway_t *gateway, const s_event_t *event)
 {
     char text[2 * S_PART_SIZE + SENTINEL_NAME_MAX];
     redis_connection_t *connection;
-    if (!name.size
-        || snprintf (text, sizeof text, "%s%.*s%s", event->before, (int) name.size, (const char *) name.data,
-                     event->after)
-               < 0)
+    if (snprintf (text, sizeof text, "%s%s%s", event->before, sentinel_master_name (gateway), event->after)
+        < 0)
         return;
     bytes_t channel = bytes_str (event->channel);
     GATEWAY_EACH_CONNECTION (connection, gateway)
         if (s_expects (connection, channel))
             subscriber_announce (connection->subscriber, channel, bytes_str (text));
-}
-
-static void
-s_announce (gateway_t *gateway, const s_event_t *event)
-{
-    const char *list = sentinel_listed_names (gateway);
-    for (bytes_t name; sentinel_names_next (&list, &name);)
-        s_announce_name (gateway, event, name);
-    for (unsigned slot = 0; slot < SENTINEL_NAMES_MAX; slot++)
-        s_announce_name (gateway, event, sentinel_names_at (&gateway_group (gateway)->sentinel_names, slot));
 }
 
 static void
@@ -142,13 +130,20 @@ s_is_event_subscription (void *owner, subscription_kind_t kind, bytes_t name)
     return sentinel_is_event_name (kind, name);
 }
 
+bool
+sentinel_only_awaits_events (const redis_connection_t *connection)
+{
+    return (connection->is_sentinel || !gateway_hides_cluster (connection->gateway))
+           && subscriber_every (connection->subscriber, s_is_event_subscription);
+}
+
 static bool
 s_may_use_master (const redis_connection_t *connection)
 {
     if (gateway_config (connection->gateway)->sentinel_mode)
         return !connection->is_sentinel;
     if (redis_connection_is_subscribed (connection))
-        return !subscriber_every (connection->subscriber, s_is_event_subscription);
+        return !sentinel_only_awaits_events (connection);
     return !connection->clustered && !connection->uses_sentinel;
 }
 

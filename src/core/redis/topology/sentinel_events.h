@@ -24,4 +24,8 @@ sentinel_isolated (gateway_t *gateway);
 void
 sentinel_check_role (gateway_t *gateway);
 
+//  True if all subscriptions of the connection are to Sentinel events.
+bool
+sentinel_only_awaits_events (const redis_connection_t *connection);
+
 #endif

@@ -137,3 +137,38 @@ TEST (events_alone_do_not_fix_the_mode_of_a_database)
     ck_assert_uint_eq (s_settings ("db:2")->events, MAP_EVENT_ALL);
     ck_assert_uint_eq (grid_admin (&s_grid, node, "map db:2 mode ap", &text), ZGRID_MISMATCH);
 }
+
+TEST (classes_last_until_an_operator_sets_the_events)
+{
+    unsigned node = grid_begin (&s_grid, 3);
+    ck_assert_uint_eq (grid_admin (&s_grid, node, "events db 3 none put 34818", nullptr), ZGRID_OK);
+    ck_assert_uint_eq (grid_admin (&s_grid, node, "events db 3 put put 36866", nullptr), ZGRID_OK);
+    ck_assert_uint_eq (grid_admin (&s_grid, node, "map db ttl 1000", nullptr), ZGRID_OK);
+    ck_assert_uint_eq (grid_admin (&s_grid, node, "map db:1 events all", nullptr), ZGRID_OK);
+    ck_assert (s_settings ("db")->classes == 36866 && s_settings ("db:1")->classes == 0);
+    ck_assert_uint_eq (grid_admin (&s_grid, node, "events db 3 put none 32768", nullptr), ZGRID_OK);
+    ck_assert (s_settings ("db")->classes == 0 && s_settings ("db:1")->classes == 32768);
+    ck_assert_str_eq (s_settings ("db:2")->name, "");
+}
+
+//  One member lags behind, and then either catches up or dies.
+TEST_LOOP (a_barrier_waits_for_every_serving_member, 0, 2)
+{
+    unsigned node = grid_begin (&s_grid, 3), late = (node + 1) % 3, status;
+    const char *text;
+    cluster_t *cluster = s_grid.nodes[node].cluster;
+    uint64_t version = cluster_view (cluster)->version;
+    for (unsigned at = 0; at < 3; at++)
+        cluster_set_applied (s_grid.nodes[at].cluster, version - (at == late));
+    bytes_t word = bytes_str ("barrier");
+    uint64_t number = cluster_admin (cluster, &word, 1, s_grid.now);
+    grid_run (&s_grid, 500);
+    ck_assert (!cluster_answer (cluster, number, &status, &text, s_grid.now));
+    if (_i)
+        grid_kill (&s_grid, late);
+    else
+        cluster_set_applied (s_grid.nodes[late].cluster, version);
+    grid_run (&s_grid, _i ? 3000 : 20);
+    ck_assert (cluster_answer (cluster, number, &status, &text, s_grid.now));
+    ck_assert_uint_eq (status, ZGRID_OK);
+}

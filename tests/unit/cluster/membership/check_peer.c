@@ -71,6 +71,7 @@ static const sample_t s_samples[] = {
     SAMPLE (SWIM_NACK, "\x93\x21\1\x90", .number = 1, .updates = RAW ("\x90")),
     SAMPLE (SWIM_PING_REQ, "\x94\x20\1\2\x90", .number = 1, .target = 2, .updates = RAW ("\x90")),
     SAMPLE (REPORT_PLEASE, "\x91\x26", .has_more = false),
+    SAMPLE (APPLIED, "\x93\x3b\1\2", .version = 1, .awaited = 2),
     SAMPLE (SIZES, "\x92\x1d\xc4\1x", .report = RAW ("x")),
     SAMPLE (EVICT, "\x94\x3a\1\2\3", .partition = 1, .epoch = 2, .keep = 3),
     SAMPLE (EVICT, "\x95\x3a\1\2\3\4", .partition = 1, .epoch = 2, .keep = 3, .has_entries = true,

@@ -230,12 +230,12 @@ TEST (a_message_in_an_unsent_batch_is_not_a_loss)
     ck_assert (s_is_open (s_client));
 }
 
-TEST (the_default_mode_keeps_its_subscribers)
+TEST (the_default_mode_disconnects_too)
 {
     s_start ("default", "SUBSCRIBE news\r\n");
     s_publish (s_remote, "news");
     s_drop_for_a_while (&s_mesh_drops);
-    ck_assert (s_is_open (s_client));
+    s_expect_disconnect ();
 }
 
 TEST (a_faster_clock_at_the_sender_hides_no_loss)
