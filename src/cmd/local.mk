@@ -39,7 +39,8 @@ zgrid_SOURCES = \
     src/cmd/zgrid/command_line/commands.c src/cmd/zgrid/command_line/context.c src/cmd/zgrid/command_line/help.c \
     src/cmd/zgrid/command_line/input_lines.c src/cmd/zgrid/command_line/json.c src/cmd/zgrid/command_line/near.c \
     src/cmd/zgrid/command_line/removal.c src/cmd/zgrid/command_line/server.c src/cmd/zgrid/command_line/shell.c \
-    src/cmd/zgrid/command_line/text_table.c src/cmd/zgrid/command_line/tool.c \
+    src/cmd/zgrid/command_line/secret_arguments.c src/cmd/zgrid/command_line/text_table.c \
+    src/cmd/zgrid/command_line/tool.c \
     src/cmd/zgrid/monitoring/activity.c src/cmd/zgrid/monitoring/check.c src/cmd/zgrid/monitoring/plugin.c \
     src/cmd/zgrid/monitoring/queues.c src/cmd/zgrid/monitoring/stats.c src/cmd/zgrid/monitoring/storage.c \
     src/cmd/zgrid/monitoring/holders.c src/cmd/zgrid/monitoring/top.c \
@@ -63,5 +64,5 @@ zgrid_bench_LDADD = libzgrid-core.la libzgrid.la $(ZMQ_LIBS) -lm
 zgrid_bench_SOURCES = \
     src/cmd/bench/bench.c src/cmd/bench/future.c src/cmd/bench/keys.c src/cmd/bench/plan.c src/cmd/bench/report.c \
     src/cmd/bench/worker.c \
-    src/cmd/zgrid/command_line/server.c \
+    src/cmd/zgrid/command_line/secret_arguments.c src/cmd/zgrid/command_line/server.c \
     src/host/dialer.c src/host/keepalive.c src/host/local_socket.c src/host/probe.c src/host/resolver.c src/host/threads.c

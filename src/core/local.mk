@@ -83,6 +83,7 @@ libzgrid_core_la_SOURCES += \
     src/core/monitoring/statistics/queue_watch.c src/core/monitoring/statistics/slow_log.c \
     src/core/monitoring/statistics/stats.c src/core/monitoring/statistics/stats_request.c \
     src/core/monitoring/statistics/stats_table.c src/core/monitoring/statistics/warnings.c \
+    src/core/monitoring/statistics/visibility.c \
     src/core/protocol/cache.c src/core/protocol/command_name.c src/core/protocol/event_heartbeat.c \
     src/core/protocol/origin.c \
     src/core/protocol/message.c src/core/protocol/op_options.c src/core/protocol/queue_keys.c src/core/protocol/slot.c \

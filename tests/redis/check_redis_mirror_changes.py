@@ -224,7 +224,7 @@ def returns_each_job_once_after_a_failure(source, target):
         queue.push(*jobs)
         for _ in jobs:
             queue.take(timeout=0)
-        target.tool("map", "set", "limited", "max_bytes", "500000")
+        target.tool("map", "set", "limited", "max_bytes", "500000B", "--yes")
         Mirror(source, target, "limited", "--finish").ends(5, "NOMEM", "limited")
         check(0 < len(copy) < len(jobs), "the target has accepted %d jobs" % len(copy))
         target.tool("map", "set", "limited", "max_bytes", "0")
@@ -287,7 +287,7 @@ def keeps_delayed_jobs_that_the_queue_refuses(source, target):
         queue.push(b"1", b"2", b"3", delay=0.001)
         mirror.until("the jobs arrive", lambda: target.entries("full"))
         delayed = target.entries("full")
-        target.tool("map", "set", "full", "max_bytes", "1")
+        target.tool("map", "set", "full", "max_bytes", "1B", "--yes")
         wait("a job is due", lambda: queue.take(timeout=0), 60)
         mirror.until("the target refuses the queue", lambda: "Retrying" in mirror.errors)
         check(target.entries("full") == delayed, "the delayed jobs are gone")

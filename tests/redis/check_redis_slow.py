@@ -67,7 +67,7 @@ def check_privacy(site, admin, watcher_key):
     with login(site, "n2", "watcher", watcher_key) as watcher:
         log = str(watcher.value("SLOWLOG", "GET", "-1"))
     for text in log, tool("--server", site.endpoints, "--key", watcher_key, "--json", "slow"):
-        check("total" in text and "private" not in text and "tostring" not in text, text)
+        check("EVAL" in text and not re.search("total|private|tostring|billing", text), text)
     admin.value("CONFIG", "SET", "slowlog-log-slower-than", "10000")
 
 

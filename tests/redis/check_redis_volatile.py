@@ -78,7 +78,7 @@ def try_node_limit(site, client):
 def try_map_limit(site, client):
     site.run("map", "set", "default", "policy", "lru")
     wait("the map's policy applies", lambda: client.value("CONFIG", "GET", "maxmemory-policy")[1] == b"allkeys-lru", 30)
-    site.run("map", "set", "default", "policy", "volatile-lru", "max_entries", "300")
+    site.run("map", "set", "default", "policy", "volatile-lru", "max_entries", "300", "--yes")
     wait("the map's policy applies", lambda: client.value("CONFIG", "GET", "maxmemory-policy")[1] == b"volatile-lru", 30)
     client.value("RPUSH", "queue", "job")
     for number in range(600):

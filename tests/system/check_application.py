@@ -5,6 +5,7 @@ script, with the tool, the metrics and the dashboard's data. The cluster has per
 SPDX-License-Identifier: MPL-2.0
 """
 import base64
+import concurrent.futures
 import contextlib
 import json
 import os
@@ -42,8 +43,8 @@ class Operator:
         with urllib.request.urlopen(request, timeout=20) as reply:
             return reply.read().decode()
 
-    def metrics(self):
-        return "".join(self.get("/metrics", "metrics", member) for member in self.pages)
+    def metrics(self, user="all"):
+        return "".join(self.get("/metrics", user, member) for member in self.pages)
 
     def rows(self, command):
         return json.loads(self.site.tool("--json", command))["rows"]
@@ -138,6 +139,7 @@ def watchers(operator, peer):
         say(operator.site.tool("watchers"))
         check('a watcher of map "feed"' in operator.hints(), operator.hints())
         check('zgrid_watcher_expiry_percent{map="feed"' in operator.metrics(), "the metric")
+        check('zgrid_watcher_expiry_percent{map="(hidden)",state=' in operator.metrics("metrics"), "the alert needs `read`")
     wait("a disconnected watcher is forgotten", lambda: not operator.rows("watchers"), 20)
 
 
@@ -191,21 +193,28 @@ def dashboard(operator):
 
 
 def permissions(operator):
-    """`monitor` allows names in the statistics, but no values, arguments or script texts."""
+    """`monitor` shows numbers, but no keys, values, arguments or script texts."""
     with operator.redis("n3") as send:
         check(send("RPUSH orders " + ARGUMENT) == ":1", "RPUSH")
         send('EVAL "for i = 1, 3000000 do end return \'%s\'" 1 report %s' % (ARGUMENT, ARGUMENT))
     paths = [line.partition(":")[0] for line in operator.get("/api/", "metrics").splitlines() if line.startswith("/api/")]
     texts = {path: "".join(operator.get(path, "metrics", member) for member in operator.pages) for path in paths + ["/metrics"]}
-    for command in "queues", "slow", "watchers", "clients":
+    for command in "queues", "slow", "watchers", "clients", "hot", "big", "locks", "kept", "lapses":
         texts[command] = operator.site.tool("--key", operator.site.path("metrics.key"), "--json", command)
     texts["check"] = operator.hints("metrics")
+    with operator.redis("n3") as send:
+        send("SUBSCRIBE __keyspace@0__:orders news")
+        texts["channels"] = wait("the subscription", lambda: operator.site.tool("channels"), 20)
     for place, text in texts.items():
         texts[place] += str([base64.b64decode(code) for code in re.findall('"base64":"(.*?)"', text)])
     for place in "/api/stats/queues", "/metrics", "queues", "check":
-        check("invoices" in texts[place], "%s does not name the queue" % place)
-    leaks = [place for place, text in texts.items() if ARGUMENT in text]
+        check(str(BACKLOG) in texts[place], "%s does not show the backlog" % place)
+    leaks = [place for place, text in texts.items() if re.search(ARGUMENT + r'|invoices|emails|orders|"report"', text)]
     check(not leaks, "a user who may only monitor sees data in %s" % leaks)
+    with concurrent.futures.ThreadPoolExecutor() as pool:  # Concurrent requests share one collection, but not its page
+        users = ["all", "shop", "metrics"] * 4
+        for user, text in zip(users, pool.map(operator.metrics, users)):
+            check(("invoices" in text, "emails" in text) == (user == "all", user != "metrics"), "the metrics of " + user)
 
 
 def check_no_traffic(rows):

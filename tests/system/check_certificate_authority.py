@@ -79,11 +79,12 @@ def check_key_search(scratch: str) -> None:
     def renews(options: str = "", **variables: str) -> bool:
         warnings = work.zgrid("keys tls site/keys " + options, 0, **variables).stderr
         is_trusted = work.verifies("first.crt", "site/keys/tls.crt")
-        check(is_trusted != ("self-signed" in warnings and key.name in warnings), warnings)
+        check(is_trusted != ("self-signed" in warnings), warnings)
         check(work.verifies("site/keys/tls.crt", "site/keys/tls.crt"), "a new copy of tls.crt does not work")
         return is_trusted
 
-    check(not renews(), "a certificate was signed without the key")
+    work.rejects("keys tls site/keys", key.name)
+    check(not renews("--self-signed"), "a certificate was signed without the key")
     work.rejects("keys ca site/keys", "--replace")
     work.rejects("keys tls site/keys --members a.example --key valut/admin.key", "No such file")
     check(renews("--key vault/admin.key") and renews(ZGRID_KEY="vault/admin.key"), "the key is not found beside the admin's")

@@ -48,7 +48,7 @@ def rejects_new_key(peer, key):
 
 def check_full_map(site, peer, clients):
     run(peer, "PUT", "full", "config/a", "1")
-    site.tool("map", "set", "full", "max_bytes", "1")
+    site.tool("map", "set", "full", "max_bytes", "1B", "--yes")
     wait("every member enforces the limit",
          lambda: all(rejects_new_key(peer, "workers/" + name) for name in clients.programs), 30)
     clients.open("full")

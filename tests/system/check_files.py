@@ -336,14 +336,12 @@ def check_oversized_element():
 
 
 def check_unused_options(endpoint):
-    """An option without effect is reported, and the command still works."""
+    """A harmless option without effect is reported, and the command still works."""
     with tempfile.TemporaryDirectory() as directory:
         for words, unused in ((["--map", "m", "members"], ["map"]), (["--map", "m", "size"], []),
                               (["--timeout", "9s", "prune", directory, "--dry-run"], ["server", "timeout"]),
-                              (["keys", "new", directory + "/keys", "--key", directory + "/a.key", "--dir", "x", "--z85"],
-                               ["server", "dir", "z85"]),
                               (["get", "name", "--map", "same0", "--raw", "--json"], ["raw"]),
-                              (["--map", "a", "--map", "b", "size"], ["map"]),
+                              (["--timeout", "8s", "--timeout", "9s", "size"], ["timeout"]),
                               (["--map", "a", "--end-of-defaults", "ping"], []),
                               (["load", "-", "--format", "jsonl", "--header", "no"], ["header"])):
             done = tool(endpoint, *words)

@@ -41,8 +41,9 @@ def standalone() -> None:
         start(disk, "--set", "maps.users.mode=ap", "--set", "maps.loose.mode=ap", "--set", "maps.loose.policy=lru")
         check(size(node, "users") == 200 and "AP mode would hide" in log_of(node), "the configuration has hidden entries")
         check("no effect on an AP map" in log_of(node), "the log does not mention the policy")
-        said = run(node, "map", "set", "loose", "events", "all").stderr
-        check("policy lru has no effect" in said and "events all has no effect" in said, "map set says: " + said)
+        refuses(node, "events all has no effect", "map", "set", "loose", "events", "all", code=2)
+        said = run(node, "map", "set", "loose", "ttl", "1h").stderr
+        check("policy lru has no effect" in said and "events" not in said, "map set says: " + said)
 
 
 def ap_records(cluster: Cluster) -> int:

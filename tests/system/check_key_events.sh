@@ -19,7 +19,7 @@ run --map m put key one
 run --map other put key one
 run --map m put "kéy \"2\"" two
 run --map m del key
-run --map m put brief x --ttl 50
+run --map m put brief x --ttl 50ms
 until [ "$("$ZGRID" -s "$endpoint" --map m get brief 2> /dev/null)" = "" ]; do :; done
 run --map m destroy --yes
 wait "$listener"

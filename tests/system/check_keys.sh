@@ -133,7 +133,8 @@ uses_by_default ()
     in_private_etc "$zgrid" keys user web read:web --key "$folder/web.key" > /dev/null || failed=1
     is "keys user with keys in $1" 1 "$(grep -c '^web ' "$folder$1/users")"
     [ -f "$folder$1/tls.crt" ] || return 0
-    is "keys tls with keys in $1" "{\"folder\":\"$1\"}" "$(in_private_etc "$zgrid" --json keys tls)"
+    is "keys tls with keys in $1" "{\"folder\":\"$1\"}" \
+        "$(in_private_etc "$zgrid" --json keys tls --key "$folder/etc.key")"
 }
 
 mkdir -p "$folder/etc/zgrid"

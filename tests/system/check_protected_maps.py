@@ -41,7 +41,7 @@ def try_protocols(cluster: Cluster, node: Node) -> None:
 
 
 def try_settings(node: Node) -> None:
-    for setting in ("idle", "3600"), ("ttl", "1h"), ("max_bytes", "512"), ("max_entries", "1"), ("policy", "lru"):
+    for setting in ("idle", "3600ms"), ("ttl", "1h"), ("max_bytes", "512B"), ("max_entries", "1"), ("policy", "lru"):
         refuses(node, "the map is protected", "map", "set", "default", *setting, code=5)
     run(node, "map", "set", "default", "events", "put")
     run(node, "map", "reset", "default")

@@ -90,7 +90,8 @@ def keeps_permissions(site, remote):
         return remote.run("slow --node n2 --count 100", key=key)
     wait("arguments in the slow log for a user who may read them", lambda: "private-value" in slow_log(reader), 60)
     output = slow_log(watcher)
-    check("(redacted)" in output and "private-value" not in output, "a user who may not read sees values: " + output)
+    check("(hidden)" in output and "private-value" not in output and "SET key" not in output,
+          "a user who may not read sees data: " + output)
 
     late = add_user(site, "late", "admin", "monitor")
     with zgp.Peer(site.context, site.nodes["n1"].endpoint, 30) as peer:

@@ -61,7 +61,7 @@ def check_maps(cluster):
     twice(cluster, "map create loose --mode ap", {"loose.mode": "ap"})
     twice(cluster, "map create loose", codes=(1, 1))
     twice(cluster, "map revert loose", {"loose.mode": "cp"}, codes=(0, 1))
-    twice(cluster, "map set ignored mode ap min_sync 2", warns=["has no effect"])
+    twice(cluster, "map set ignored mode ap min_sync 2", codes=(2, 2))
 
 
 def check_cluster(cluster, scratch):
@@ -163,7 +163,25 @@ class Files:
         return sorted(re.findall(r"(?:DNS|IP Address):([^,\s]+)", self.openssl("storeutl -noout -text keys/tls.crt")))
 
 
+def check_rejected_keys(files):
+    """Whichever step fails, nothing is left that would be in the way of the corrected command."""
+    for options in "--members a:port", "--members a,*.example", "--key missing/a.key", "--key keys/users", "--members ,":
+        files.replaces("keys new keys " + options, code=5)
+        check(not (files.home / "keys").exists(), "`%s` leaves a directory" % options)
+    for options in "--dir other", "--server 127.0.0.1:1":
+        files.replaces("keys new keys " + options, code=2)
+    for number, members in enumerate(("a,b:7", "tcp://a,tcp://b:7,", "zgrid://a,b:7/?timeout=2", "zgrids://u:s@a:3320,b:7")):
+        files.run("keys new form%d --key form%d.key --members %s" % (number, number, members))
+        shown = json.loads(files.run("keys show form%d.key --json" % number).stdout)["endpoints"]
+        check(shown == "tcp://a:3320,tcp://b:7", "%s becomes %s" % (members, shown))
+    files.run("keys new local --key local.key --members ipc:///run/zgrid.sock,[::1]")
+    for permission in "read:a,b", "read:'a'", "read:[a":
+        files.replaces("keys user eve %s --dir local --members a" % permission, code=5)
+    files.replaces("keys server update form0.key missing.key --dir local", code=5)
+
+
 def check_keys(files):
+    check_rejected_keys(Files(files.home.parent))
     for line in ("keys new keys --members a.example", "keys user ann admin --dir keys",
                  "keys user bob admin --password --dir keys"):
         files.run(line)
@@ -186,16 +204,18 @@ def check_certificates(files):
     said = files.replaces("keys tls keys", "tls.crt", "tls.key")
     check(files.hosts() == hosts and "*.b.example" in hosts and "authority" not in said, "renewed for %s" % files.hosts())
     certificate = files.home / "keys" / "tls.crt"
-    for bom, ending, is_readable in (b"\xef\xbb\xbf", b"\r\n", True), (b"", b"\r", False):
-        certificate.write_bytes(bom + certificate.read_bytes().replace(b"\n", ending))
-        said = files.replaces("keys tls keys", "tls.crt", "tls.key")
-        check((files.hosts() == hosts) == is_readable != ("not carried over" in said), "keys tls says: %s" % said)
+    certificate.write_bytes(b"\xef\xbb\xbf" + certificate.read_bytes().replace(b"\n", b"\r\n"))
+    files.replaces("keys tls keys", "tls.crt", "tls.key")
+    check(files.hosts() == hosts, "renewed for %s" % files.hosts())
+    certificate.write_bytes(certificate.read_bytes().replace(b"\n", b"\r"))
+    for line in "keys tls keys", "keys tls keys --self-signed", "keys tls keys --members a.example":
+        files.replaces(line, code=5)
     create = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes "
     files.openssl(create + "-subj /CN=ca -keyout ca.key -out ca.crt")
     files.openssl(create + "-subj /CN=db -CA ca.crt -CAkey ca.key -keyout keys/tls.key -out keys/tls.crt")
-    for warns in True, False:
-        said = files.replaces("keys tls keys --members a.example", "tls.crt", "tls.key")
-        check(("was issued by a certificate authority" in said) == warns, "keys tls says: %s" % said)
+    for reason in "issued by another certificate authority", "it is self-signed":
+        check(reason in files.replaces("keys tls keys --members a.example", code=5), "keys tls does not say: " + reason)
+        files.replaces("keys tls keys --members a.example --self-signed", "tls.crt", "tls.key")
     files.run("keys ca keys")
     files.replaces("keys ca keys")
 
@@ -208,8 +228,7 @@ def check_contexts(files):
     before = contexts()
     for line in "-s 127.0.0.1:1 context add shop", "--key ann.key context add shop", "context use none":
         check(not files.run(line).stderr and contexts() == before, "`%s` leaves %s" % (line, contexts()))
-    check("replaced" in files.run("-s 127.0.0.1:2 context add shop").stderr, "a context is replaced silently")
-    check(contexts()["contexts"] == {"shop": {"server": "127.0.0.1:2"}}, "another cluster inherits %s" % contexts())
+    files.replaces("-s 127.0.0.1:2 context add shop", code=2)
     files.run("context remove shop")
     files.replaces("context remove shop", code=1)
 

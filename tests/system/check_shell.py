@@ -175,6 +175,10 @@ def check_shell(endpoint):
         shell.expect("zgrid> ")
         shell.type("get fruit\r")
         shell.expect("a pear\r\n")
+        shell.type("put link db://user:word@host\r")  # It reaches the command through the environment
+        shell.expect("\r\nzgrid> ")
+        shell.type("get link\r")
+        shell.expect("db://user:word@host\r\n")
         shell.type("use se\t")
         shell.expect("ssion:")
         shell.type("eu\r")
@@ -195,7 +199,7 @@ def check_shell(endpoint):
         history = os.path.join(folder, "zgrid", "history")
         assert os.stat(history).st_mode & 0o777 == 0o600, "the history may have values"
         shell = begin()
-        shell.type(5 * "\033[A" + "\r")
+        shell.type(7 * "\033[A" + "\r")
         shell.expect("a pear\r\n")
         shell.expect("zgrid> ")
         shell.type("exit\r")

@@ -45,7 +45,7 @@ for key in k1 k1 k1 k2 absent; do
     tool get $key > /dev/null 2>&1
 done
 tool put large "$(printf '%05000d' 0)"
-tool put short x --ttl 600000
+tool put short x --ttl 600000ms
 tool del k19 never > "$folder/del"
 is "one of two was removed" "1" "$(cat "$folder/del")"
 

@@ -298,7 +298,7 @@ def check_pushes_after_reload(directory):
         tool(*boss, "--map", "cached", "put", "secret", "1")
         check(b"secret" in caches["keeper"].receive()[0], "the invalidation names no key")
         check(zgp.records_of(caches["loser"].receive()[0])[0][1:3] == ["INVALIDATE", None], "the cache is not emptied")
-        tool(*boss, "map", "set", "cached", "max_entries", "1")
+        tool(*boss, "map", "set", "cached", "max_entries", "1", "--yes")
         for number in range(2):
             subprocess.run([BUILD + "/zgrid", *boss, "--map", "cached", "put", str(number), "1"], capture_output=True,
                            timeout=60, check=False)

@@ -383,7 +383,7 @@ def check_separate_certificates(node):
     config = os.path.join(node.folder, "config")
     os.makedirs(os.path.join(config, "zgrid"))
     shutil.copy(node.admin, os.path.join(config, "zgrid", "default.key"))
-    run(BUILD + "/zgrid", "keys", "tls", node.keys, env={"XDG_CONFIG_HOME": config})
+    run(BUILD + "/zgrid", "keys", "tls", node.keys, "--self-signed", env={"XDG_CONFIG_HOME": config})
     node.reload()
     check(shown_hosts(node, None) == LOCAL + ["a.example", "b.example", "192.0.2.7"], "a renewal does not merge them")
 
@@ -408,9 +408,10 @@ def check_own_host(node):
 
 def check_wildcard(node):
     """A wildcard in --members is valid for the hosts one level below it, and is not an endpoint."""
-    check("invalid wildcard" in tool("keys", "tls", node.keys, "--members", "a.example,*.example", code=5), "a top-level domain")
+    check("invalid wildcard" in tool("keys", "tls", node.keys, "--members", "a.example,*.example", "--self-signed", code=5),
+          "a top-level domain")
     check("not a wildcard" in tool("keys", "tls", node.keys, "--members", "*.db.example", code=5), "no endpoint")
-    tool("keys", "tls", node.keys, "--members", "*.db.example," + HOST)
+    tool("keys", "tls", node.keys, "--members", "*.db.example," + HOST, "--self-signed")
     node.reload()
     with node.context().wrap_socket(socket.create_connection((HOST, node.ports[0]), 20), server_hostname="n9.db.example") as link:
         check(link.getpeercert()["subjectAltName"][-1] == ("DNS", "*.db.example"), link.getpeercert())
@@ -426,7 +427,7 @@ def check_advertised_host(node):
             admin = ["-s", member.stdout.readline().split()[1].removeprefix("client="), "--key", node.admin]
             wait("a hint", lambda: "advertises %s, but has no TLS certificate" % host in tool(*admin, "check"), 30)
             check("warning no TLS certificate covers the advertised host" in read(log), "there is no warning in the log")
-            tool("keys", "tls", node.keys, "--members", "%s,%s" % (HOST, host))
+            tool("keys", "tls", node.keys, "--members", "%s,%s" % (HOST, host), "--self-signed")
             tool(*admin, "reload")
             wait("no hint", lambda: "certificate" not in tool(*admin, "check"), 30)
         finally:
@@ -464,6 +465,19 @@ def check_urls(node):
         for misplaced in node.secret, read(key):
             said += run(*program, "--server", host, code=2, env={"ZGRID_KEY": misplaced})
         check(node.secret not in said and "looks like a secret" in said, said)
+
+
+def check_process_list(node):
+    """Neither the tools nor their children show the secret of a URL, and a program still gets its own arguments."""
+    url = "zgrids://app:%s@%s:%d/?ca=%s" % (node.secret, HOST, node.ports[0], node.file("tls.crt"))
+    everything = 'printf %s "$0" | tr a-z A-Z; cat /proc/[0-9]*/cmdline 2> /dev/null | tr -cd "[:print:]"; true'
+    shown = tool("--server=" + url, "keep", "listed", "1", "--", "sh", "-c", everything, "db://user:word@host")
+    check(shown.startswith("DB://USER:WORD@HOST") and "*@" + HOST in shown and node.secret not in shown, "the tool")
+    with subprocess.Popen([BUILD + "/zgrid-bench", "-s", url, "--map", "default", "--rate", "5", "--seconds", "60"]) as bench:
+        try:
+            wait("the benchmark hides its secret", lambda: "*@" in read("/proc/%d/cmdline" % bench.pid), 20)
+        finally:
+            bench.kill()
 
 
 def issue(node, name, issuer=None, days=365, authority=False):
@@ -677,6 +691,7 @@ def main():
             check_http(node)
             check_plain(node)
             check_urls(node)
+            check_process_list(node)
             check_renewal(node)
             check_hosts(node)
             if shutil.which("openssl"):

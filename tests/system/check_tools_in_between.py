@@ -25,7 +25,7 @@ TIMED_OUT = 124  # The exit status of timeout(1)
 COMMANDS = {
     "get key0": "^x{1000}$", "put new 1": "", "del missing": "^0$", "incr counter": r"^[1-9]", "ttl key0": "^-1$",
     "expire missing 1s": NEVER, "transact put a 1 put b 2": "",
-    "lock door -- echo inside": "^inside$", "trylock gate --lease 1": r"^[1-9]", "unlock nothing 1": NEVER,
+    "lock door -- echo inside": "^inside$", "trylock gate --lease 1ms": r"^[1-9]", "unlock nothing 1": NEVER,
     "keep present 1 -- echo running": "^running$",
     "locks": "USER|no locks", "kept": "USER|no kept", "lapses": "CAUSE|no lapses", "revoke nothing": NEVER,
     "lease nothing 1 1s": NEVER, "elect chair -- echo leading": "^leading$", "leader nobody": NEVER,

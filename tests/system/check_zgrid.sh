@@ -42,15 +42,15 @@ does 0 "" put -- k --dashes
 does 0 "--dashes" get k
 does 0 "-1" ttl k
 does 0 '{"ttl_ms":-1}' ttl k --json
-does 0 "" expire k 600000
+does 0 "" expire k 600000ms
 matches "ttl after expire" '5[0-9]{5}|600000' "$(tool ttl k)"
-does 0 "" put k v --ttl 700000
+does 0 "" put k v --ttl 700000ms
 matches "ttl after put" '6[0-9]{5}|700000' "$(tool ttl k)"
 matches "get as JSON shows the TTL" '\{"key":"k","value":"v","version":[0-9]+,"ttl_ms":[67][0-9]{5}\}' \
     "$(tool --json get k)"
-does 0 '{"status":"OK"}' --json expire k 600000
+does 0 '{"status":"OK"}' --json expire k 600000ms
 does 1 "" ttl absent
-does 1 "" expire absent 1000
+does 1 "" expire absent 1000ms
 does 0 "1" incr n
 does 0 "6" incr n 5
 does 0 "-4" incr n -10
@@ -64,33 +64,34 @@ does 0 "" put a 1
 does 0 '{"removed":1}' --json del a
 
 #  ---- Locks
-token=$(tool trylock lock --lease 600000)
+token=$(tool trylock lock --lease 600000ms)
 matches "trylock prints a token" '[1-9][0-9]*' "$token"
 does 1 "" trylock lock
 is "a lock that is held: stderr" "zgrid: The lock is held by another client" \
     "$(err | sed 's/: TRYLOCK.*//')"
-does 0 "" lease lock "$token" 500000
-does 0 '{"status":"OK"}' --json lease lock "$token" 600000
-does 1 "" lease lock "$((token + 1))" 1000
+does 0 "" lease lock "$token" 500000ms
+does 0 '{"status":"OK"}' --json lease lock "$token" 600000ms
+does 1 "" lease lock "$((token + 1))" 1000ms
 does 1 "" unlock lock "$((token + 1))"
 does 1 "" lock lock --wait 20 -- echo never
 does 0 "" unlock lock "$token"
 does 1 "" unlock lock "$token"
-matches "trylock as JSON" '\{"token":[1-9][0-9]*\}' "$(tool --json trylock lock --lease 1)"
+matches "trylock as JSON" '\{"token":[1-9][0-9]*\}' "$(tool --json trylock lock --lease 1ms)"
 does 7 "held" lock lock --wait 60000 -- sh -c 'echo held; exit 7'
 #  The command gets a newer token, and it is the one that holds the lock
 does 0 "" lock lock --wait 60000 -- \
-    sh -c "test \$ZGRID_TOKEN -gt $token && '$ZGRID' -s $endpoint lease lock \$ZGRID_TOKEN 30000"
+    sh -c "test \$ZGRID_TOKEN -gt $token && '$ZGRID' -s $endpoint lease lock \$ZGRID_TOKEN 30000ms"
 does 127 "" lock lock -- "$folder/nothing"
 does 126 "" lock lock -- "$folder"
 does 137 "" lock lock -- sh -c 'kill -KILL $$'
 #  While the command runs, the lease is renewed; should the lock be lost, the command is ended
-does 0 "1" lock lock --lease 200 -- sh -c "sleep 1; '$ZGRID' -s $endpoint trylock lock 2> /dev/null; echo \$?"
-does 143 "" lock lock --lease 300 -- sh -c "'$ZGRID' -s $endpoint unlock lock \$ZGRID_TOKEN; exec sleep 60"
+does 0 "1" lock lock --lease 200ms -- \
+    sh -c "sleep 1; '$ZGRID' -s $endpoint trylock lock 2> /dev/null; echo \$?"
+does 143 "" lock lock --lease 300ms -- sh -c "'$ZGRID' -s $endpoint unlock lock \$ZGRID_TOKEN; exec sleep 60"
 does 2 "" unlock lock none
 does 2 "" lease lock 1 0
 does 2 "" lock lock
-does 2 "" trylock lock --lease 3600001
+does 2 "" trylock lock --lease 3600001ms
 does 0 "" put fenced a --fence 5
 does 1 "" put fenced b --fence 4
 does 0 "a" get fenced
@@ -123,7 +124,7 @@ does 0 "" --map jobs queue release retries "$(echo "$taken" | cut -d '"' -f 4)"
 does 0 '{"ready":0,"leased":0,"delayed":2,"dead":1}' --map jobs queue stats retries --json
 does 2 "" --map jobs queue take retries --delay 1s
 does 2 "" --map jobs queue push retries x --max-attempts 1
-tool --map jobs queue take q --lease 1 > /dev/null
+tool --map jobs queue take q --lease 1ms > /dev/null
 is "a job returns when its lease ends" b "$(tool --map jobs queue take q --wait 1m --lease 10m | tail -n +2)"
 printf 'a\000\nb' > "$folder/job"
 input=$folder/job
@@ -360,7 +361,7 @@ does 2 "" load "$folder/nowhere"
 does 2 "" get
 does 2 "" get a b
 does 2 "" got a
-does 2 "" get a --ttl 5
+does 2 "" get a --ttl 5ms
 does 2 "" put a b --ttl x
 does 2 "" put a b --nx --xx
 does 2 "" put a b --ttl

@@ -76,7 +76,7 @@ class Churn(contextlib.ExitStack):
         self.redis = self.enter_context(self.connect_redis("n1"))
         self.subscriber = self.enter_context(self.redis.pubsub())
         self.news = self.enter_context(contextlib.closing(self.grid.subscribe("news")))
-        site.tool("map", "set", "cache", "max_entries", "600", "policy", "lru")
+        site.tool("map", "set", "cache", "max_entries", "600", "policy", "lru", "--yes")
         site.tool("map", "set", "logins", "idle", "7d")
         site.tool("map", "create", "available", "--mode", "ap")
         for name in ARCHIVE_MAPS:

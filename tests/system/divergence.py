@@ -96,7 +96,7 @@ class VerifiedSite(SecuredSite):
     @contextlib.contextmanager
     def churn(self, rate):
         """Keeps writing to a map whose entries expire, to one that evicts, and to an AP map."""
-        self.tool("map", "set", "evicting", "max_entries", "200", "policy", "lru")
+        self.tool("map", "set", "evicting", "max_entries", "200", "policy", "lru", "--yes")
         self.tool("map", "create", "available", "--mode", "ap")
         writers = [self.bench("--map", name, "--mix", "put=1", "--keys", "5000", "--window", "16", "--rate", str(rate),
                               "--seconds", "3600", "--ttl", ttl)

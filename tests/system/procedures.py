@@ -94,7 +94,8 @@ def renew_for_the_first_time(operator: Operator) -> None:
 
 
 def renew_without_authority_key(operator: Operator) -> None:
-    operator.run(f"mkdir vault\nmv .config/zgrid/ca-key-* vault/\nzgrid keys tls {KEYS}\ncat {KEYS}/tls.crt >> workers/tls.crt")
+    operator.run(f"mkdir vault\nmv .config/zgrid/ca-key-* vault/\nzgrid keys tls {KEYS} --self-signed\n"
+                 f"cat {KEYS}/tls.crt >> workers/tls.crt")
     operator.reload_keys()
 
 

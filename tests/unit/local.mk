@@ -167,6 +167,7 @@ CORE_TESTS += tests/unit/monitoring/statistics/check_op_stats
 CORE_TESTS += tests/unit/monitoring/statistics/check_queue_watch
 CORE_TESTS += tests/unit/monitoring/statistics/check_slow_log
 CORE_TESTS += tests/unit/monitoring/statistics/check_stats_table
+CORE_TESTS += tests/unit/monitoring/statistics/check_visibility
 
 CORE_TESTS += tests/unit/monitoring/checkup/check_checkup
 

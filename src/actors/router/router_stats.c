@@ -7,6 +7,7 @@
 #include "actors/runtime/process_info.h"
 #include "redis/connection/command_stats.h"
 #include "monitoring/statistics/stats.h"
+#include "monitoring/statistics/visibility.h"
 #include "router/member_request.h"
 
 #define S_TIMEOUT_MS 5000
@@ -179,7 +180,7 @@ s_ask_storages (router_t *self, group_t *group, const client_msg_t *arrival, con
         return;
     buf_t body = BUF_INIT;
     wire_begin (&body);
-    if (stats_table_is_filtered (report->which))
+    if (visibility_restricts (report->which))
         s_encode_for_viewer (self, arrival, request, &body);
     else
         buf_add (&body, request->raw.data, request->raw.size);
@@ -191,6 +192,8 @@ s_ask_storages (router_t *self, group_t *group, const client_msg_t *arrival, con
         const user_t *user = router_acting_user (self, arrival, request, &is_named);
         bool is_proxy = (report->is_relayed && !is_named)
                         || proxy_route_connection (arrival->route).size != CONN_ID_SIZE;
+        if (user && fan_in_table (ticket))
+            visibility_restrict (fan_in_table (ticket), user);
         s_add_own_rows (self, (slow_log_viewer_t) { user, is_proxy }, fan_in_table (ticket));
         for (uint32_t actor = 0; actor < self->actors; actor++) // One whose queue is full is reported missing
             router_send_to_storage (self, actor, REQUESTER_STATS, number, buf_bytes (&body));

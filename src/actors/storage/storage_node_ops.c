@@ -10,6 +10,7 @@
 #include "actors/runtime/process_info.h"
 #include "host/resolver.h"
 #include "monitoring/statistics/stats.h"
+#include "monitoring/statistics/visibility.h"
 
 static void
 s_hello (storage_actor_t *self, const request_t *request, buf_t *out)
@@ -68,6 +69,8 @@ s_report (storage_actor_t *self, const request_t *request, const stats_request_t
 {
     buf_t tree = BUF_INIT;
     stats_table_t *table = stats_table_new (report->which, report->most);
+    if (table)
+        visibility_restrict (table, report->viewer);
     bool filled = table && storage_report (self->storage, table, report, self->moment)
                   && (report->which != TABLE_clients
                       || client_socket_report (self->clients, table, self->now))
@@ -165,7 +168,7 @@ storage_actor_node_operation (void *arg, const request_t *request, buf_t *out)
         return;
     }
     if (report.kind == STATS_REQUEST_TABLE) {
-        if (stats_table_is_filtered (report.which))
+        if (visibility_restricts (report.which))
             report.viewer = s_find_viewer (self, request);
         s_report (self, request, &report, out);
         return;

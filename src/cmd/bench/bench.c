@@ -14,6 +14,7 @@
 #include "plan.h"
 #include "report.h"
 #include "worker.h"
+#include "cmd/zgrid/command_line/secret_arguments.h"
 #include "cmd/zgrid/command_line/server.h"
 
 enum { EXIT_DONE = 0, EXIT_RESOURCES = 1, EXIT_USAGE = 2, EXIT_UNREACHABLE = 3, EXIT_PARTLY = 6 };
@@ -272,7 +273,12 @@ int
 main (int argc, char **argv)
 {
     static bench_t self; // Histograms are large
-    int code = plan_parse (&self.plan, argc, argv);
+    char **words = secret_arguments_hide (argc, argv);
+    if (!words) {
+        plan_complain ("out of memory");
+        return EXIT_RESOURCES;
+    }
+    int code = plan_parse (&self.plan, argc, words);
     if (code >= 0)
         return s_flush (code);
     for (int kind = 0; kind < OPERATION_LIMIT; kind++)

@@ -93,7 +93,7 @@ plan_complain (const char *format, ...)
         buf_add_text (&line, "}\n");
     }
     if (s_json && !line.failed)
-        fwrite (line.data, 1, line.size, stderr);
+        (void) fwrite (line.data, 1, line.size, stderr);
     else
         fprintf (stderr, "zgrid-bench: %s\n", text);
     buf_clear (&line);
@@ -284,8 +284,9 @@ s_settle (bench_plan_t *self)
         plan_complain ("--key-size is too small: this number of keys needs %zu bytes", key_min);
         return false;
     }
-    const char *invalid;
-    self->server = server_of (self->server, &invalid);
+    const char *invalid = self->embedded || self->server ? nullptr : server_check_environment (false);
+    if (!invalid)
+        self->server = server_of (self->server, &invalid);
     if (invalid) {
         plan_complain ("%s", invalid);
         return false;

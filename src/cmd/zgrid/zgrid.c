@@ -9,6 +9,7 @@
 #include "cmd/zgrid/command_line/commands.h"
 #include "cmd/zgrid/command_line/context.h"
 #include "cmd/zgrid/command_line/near.h"
+#include "cmd/zgrid/command_line/secret_arguments.h"
 #include "cmd/zgrid/command_line/server.h"
 #include "cmd/zgrid/command_line/shell.h"
 #include "cmd/zgrid/command_line/tool.h"
@@ -20,8 +21,7 @@ typedef struct {
     tool_t *tool;
     const tool_command_t *command;
     bool is_after_command;
-    const tool_option_t *repeated; // An option that was given twice with different values
-    const tool_option_t *foreign;  // An option that only other commands take
+    const tool_option_t *foreign; // An option that only other commands take
 } s_parser_t;
 
 //  Like the other functions of the parser, this returns false after it has reported an error.
@@ -30,9 +30,9 @@ s_store (const tool_t *tool, const tool_option_t *option, const char *value)
 {
     int64_t number = 0;
     if (option->time_ms && !tool_time (value, 1, option->max, option->time_ms))
-        return tool_reject (
-            tool, "--%s must be a time from 1 ms to %llu ms (such as 30s, 500ms or 500), not %s",
-            option->name, (unsigned long long) option->max, *value ? value : "an empty string");
+        return tool_reject (tool, "--%s must be a time from 1 ms to %llu ms (such as 30s or 500ms), not %s",
+                            option->name, (unsigned long long) option->max,
+                            *value ? value : "an empty string");
     if (option->number && !tool_integer (value, 1, (int64_t) option->max, &number))
         return tool_reject (tool, "--%s must be %s, not %s", option->name, option->expected, value);
     if (option->number)
@@ -105,8 +105,7 @@ s_parse_option (s_parser_t *self, int argc, char **argv, int *at)
     if (option->value && !value && ++*at == argc)
         return tool_reject (self->tool, "--%s requires a value", option->name);
     value = value ? value + 1 : option->value ? argv[*at] : "";
-    if (option->given && strcmp (option->given, value) != 0)
-        self->repeated = option;
+    option->is_repeated |= option->given && strcmp (option->given, value) != 0;
     if (!self->foreign && !options_find (self->command, name))
         self->foreign = option;
     option->given = value;
@@ -142,9 +141,10 @@ s_parse (s_parser_t *self, int argc, char **argv)
         else if (!operands_only && strcmp (word, SHELL_END_OF_DEFAULTS) == 0) {
             //  The shell's options were not typed for this command, so they cause no warnings and do not
             //  select a map to back up or restore.
-            for (tool_option_t *option = NULL; (option = options_next (NULL, option));)
+            for (tool_option_t *option = NULL; (option = options_next (NULL, option));) {
                 option->given = NULL;
-            self->repeated = NULL;
+                option->is_repeated = false;
+            }
         } else if (!operands_only && (is_short || strncmp (word, "--", 2) == 0))
             good = s_parse_option (self, argc, argv, &at);
         else if (!self->is_after_command)
@@ -187,7 +187,7 @@ s_check (const s_parser_t *self)
         *option->choice = (unsigned) index;
     }
     if (command->selects_map && tool->map_explicit
-        && (!*tool->map || self->repeated == options_find (NULL, "map")))
+        && (!*tool->map || options_find (NULL, "map")->is_repeated))
         return tool_reject (tool, "--map must name exactly one map; omit it for the whole cluster");
     return true;
 }
@@ -202,16 +202,52 @@ s_has_effect (const tool_t *tool, const tool_command_t *command, const char *nam
     return command->uses_map || strcmp (name, "map") != 0;
 }
 
-//  Ignored options are not errors, because scripts often pass the same global options to every command.
-static void
-s_warn (const s_parser_t *self)
+//  The value of such an option cannot change what a command does, or where.
+static bool
+s_is_incidental (const tool_option_t *option)
 {
-    const tool_t *tool = self->tool;
-    const tool_command_t *command = self->command;
-    if (self->repeated)
-        tool_warn (tool, "--%s was given more than once; only its last value is used", self->repeated->name);
+    return options_index ("timeout|json", option->name) >= 0;
+}
+
+//  True if a user could expect this option to limit what the command affects. `prune` is the only command on
+//  maps that ignores the other global options, and its operands name everything that it deletes.
+static bool
+s_may_mislead (const tool_command_t *command, const tool_option_t *option)
+{
+    int section = command->position - command->position % HELP_SECTION_SIZE;
+    return section == HELP_ADMIN || section == HELP_SECURITY
+           || (section == HELP_MAPS && strcmp (option->name, "map") == 0);
+}
+
+//  Rejects a command line that may not mean what the command would do.
+static bool
+s_check_doubts (const tool_t *tool, const tool_command_t *command)
+{
+    bool names_server = options_find (NULL, "server")->given; // Otherwise the key file may choose it
+    for (tool_option_t *option = NULL; (option = options_next (command, option));) {
+        if (!option->given || s_is_incidental (option))
+            continue;
+        if (option->is_repeated && !(names_server && strcmp (option->name, "key") == 0))
+            return tool_reject (tool, "--%s was given more than once with different values; keep only one",
+                                option->name);
+        if (s_may_mislead (command, option) && !s_has_effect (tool, command, option->name))
+            return tool_reject (tool,
+                                "--%s has no effect on this `%s` command; remove it, or see zgrid help %s",
+                                option->name, command->name, command->name);
+        if (option->needs_unit && !tool_check_time_unit (tool, option->given))
+            return false;
+    }
+    return true;
+}
+
+//  The remaining ignored options are not errors, because scripts often pass the same ones to every command.
+static void
+s_warn (const tool_t *tool, const tool_command_t *command)
+{
     for (tool_option_t *option = NULL; (option = options_next (command, option));) {
         tool_option_t *other = option->overridden_by ? options_find (command, option->overridden_by) : NULL;
+        if (option->is_repeated)
+            tool_warn (tool, "--%s was given more than once; only its last value is used", option->name);
         if (option->given && other && *other->flag)
             tool_warn (tool, "--%s has no effect with --%s", option->name, other->name);
         else if (option->given && !s_has_effect (tool, command, option->name))
@@ -295,9 +331,9 @@ s_run (tool_t *tool, int argc, char **argv)
     tool->map = tool->map ? tool->map : "default";
     if (!command && shell_wanted ())
         return shell_run (argc, argv);
-    if (!s_check (&parser) || !command)
+    if (!s_check (&parser) || !command || !s_check_doubts (tool, command))
         return -1;
-    s_warn (&parser);
+    s_warn (tool, command);
     if (command->prepare && !command->prepare (tool))
         return -1;
     return command->is_local ? command->run (tool) : s_connect_and_run (tool, command);
@@ -306,10 +342,11 @@ s_run (tool_t *tool, int argc, char **argv)
 int
 main (int argc, char **argv)
 {
+    char **words = secret_arguments_hide (argc, argv);
     stop_signals_init ();
     tool_t *tool = &tool_globals.tool;
     tool->operands = calloc ((size_t) argc + 1, sizeof *tool->operands);
-    int code = tool->operands ? s_run (tool, argc, argv) : tool_fail (tool, ZGRID_NOMEM, NULL);
+    int code = words && tool->operands ? s_run (tool, argc, words) : tool_fail (tool, ZGRID_NOMEM, NULL);
     free (tool->operands);
     stop_signals_finish ();
     return code >= 0 ? tool_flush (code) : tool->nagios ? PLUGIN_UNKNOWN : EXIT_USAGE;

@@ -5,6 +5,7 @@
 #include "data/collections/collection.h"
 #include "data/locks/keep_record.h"
 #include "monitoring/statistics/stats.h"
+#include "monitoring/statistics/visibility.h"
 #include "storage/commit/replicated_log.h"
 #include "storage/requests/holders.h"
 #include "storage/maps/kept_count.h"
@@ -69,7 +70,7 @@ s_add_lock (void *arg, linear_link_t *link)
     s_page_t *page = arg;
     const lock_t *lock = (const lock_t *) link;
     if (keep_record_is_name (lock_map (lock)) || !(lock->token || lock->waiters)
-        || !holders_are_visible (page->request->viewer, lock_map (lock), false))
+        || !visibility_of_map (page->request->viewer, lock_map (lock), true))
         return;
     buf_t waiting = BUF_INIT;
     s_name_waiters (lock, &waiting);
@@ -101,7 +102,7 @@ s_add_kept (void *arg, linear_link_t *link)
         return;
     bytes_t map = bytes_after (lock_map (record), 1);
     const entry_t *entry = kept_find_entry (page->storage, page->part, record);
-    if (!entry || !holders_are_visible (page->request->viewer, map, true))
+    if (!entry || !visibility_of_map (page->request->viewer, map, false))
         return;
     cell_t cells[STATS_TABLE_COLUMNS_MAX] = { 0 };
     cells[CELL_kept_expires_s].number = s_seconds_until (page,

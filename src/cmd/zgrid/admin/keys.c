@@ -2,10 +2,12 @@
 //  alone, without a server.
 //  SPDX-License-Identifier: MPL-2.0
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <termios.h>
 #include <unistd.h>
@@ -22,17 +24,17 @@
 #include "cmd/zgrid/command_line/commands.h"
 #include "cmd/zgrid/command_line/context.h"
 #include "keys_files.h"
+#include "keys_members.h"
 #include "keys_tls.h"
 
 #define S_KEYS_DIR KEYS_CONFIG_DIR "/keys"
 #define S_PATH_MAX PATH_ROOM
 #define S_PASSWORD_MAX 1023                  // Bytes
 #define S_PASSWORD_ROOM (S_PASSWORD_MAX + 2) // With the end of the line
-#define S_CLIENT_PORT "3320"
 #define S_PEER_PORT "3330"
 
 static struct {
-    bool password, z85, replace;
+    bool password, z85, replace, self_signed;
     const char *members, *folder;
 } s_options;
 
@@ -101,26 +103,6 @@ s_write_client (buf_t *why, const char *path, const client_key_t *key)
     return good;
 }
 
-//  Converts "a,b" to tcp://a:3320,tcp://b:3320. It skips wildcards, which are only for certificates.
-static bool
-s_endpoints (buf_t *why, const char *members, char endpoints[KEYS_ENDPOINTS_MAX + 1])
-{
-    size_t at = 0;
-    for (size_t size; *members; members += size + (members[size] == ',')) {
-        size = strcspn (members, ",");
-        if (certificate_is_wildcard (members))
-            continue;
-        bool whole = memchr (members, ':', size) != NULL;
-        int more = snprintf (endpoints + at, KEYS_ENDPOINTS_MAX + 1 - at, "%s%s%.*s%s", at ? "," : "",
-                             whole ? "" : "tcp://", (int) size, members, whole ? "" : ":" S_CLIENT_PORT);
-        if (size == 0 || more > (int) (KEYS_ENDPOINTS_MAX - at))
-            return text_fail (why, size ? "too many members"
-                                        : "--members requires a comma-separated list of hosts");
-        at += (size_t) more;
-    }
-    return at || text_fail (why, "--members requires at least one host that is not a wildcard");
-}
-
 static bool
 s_read_endpoints (buf_t *why, const char *key_file, char endpoints[KEYS_ENDPOINTS_MAX + 1])
 {
@@ -138,7 +120,7 @@ s_find_endpoints (buf_t *why, char endpoints[KEYS_ENDPOINTS_MAX + 1])
 {
     char path[S_PATH_MAX];
     if (s_options.members)
-        return s_endpoints (why, s_options.members, endpoints);
+        return keys_members_endpoints (why, s_options.members, endpoints);
     return (s_own_path (why, path, "default", false) && s_read_endpoints (why, path, endpoints))
            || text_fail (why, "; alternatively, list the members with --members");
 }
@@ -166,7 +148,7 @@ static bool
 s_find_tls_endpoints (const tool_t *self, buf_t *why, char endpoints[KEYS_ENDPOINTS_MAX + 1])
 {
     char path[S_PATH_MAX];
-    //  --key is read even with --members, so that a typo does not result in a self-signed certificate.
+    //  --key is read even with --members, so that a typo is reported as such.
     if (self->key && !s_read_endpoints (why, self->key, endpoints))
         return false;
     bool uses_default = !self->key && context_path (path, "/default.key") && access (path, F_OK) == 0;
@@ -178,7 +160,10 @@ s_tls (const tool_t *self, const char *directory)
 {
     buf_t why = BUF_INIT;
     char endpoints[KEYS_ENDPOINTS_MAX + 1] = "";
-    keys_tls_t tls = { .directory = directory, .endpoints = endpoints, .members = s_options.members };
+    keys_tls_t tls = { .directory = directory,
+                       .endpoints = endpoints,
+                       .members = s_options.members,
+                       .is_self_signed = s_options.self_signed };
     if (!s_find_tls_endpoints (self, &why, endpoints) || !keys_tls_renew (self, &why, &tls))
         return s_fail (self, &why);
     if (self->json)
@@ -209,6 +194,40 @@ s_ca (const tool_t *self, const char *directory)
 
 //  ------------------------------------------------------------------------------------------------
 //  new
+
+//  What `keys new` may create in the directory. After a failure, it removes those that were not there before.
+static const char *const s_new_files[] = { "cluster.key", "users", "tls.key", "tls.crt", "zgrid.conf" };
+enum { NEW_CLUSTER_KEY, NEW_USERS, NEW_TLS_KEY, NEW_TLS_CERTIFICATE, NEW_SETTINGS, NEW_FILES };
+typedef struct {
+    char paths[NEW_FILES][S_PATH_MAX];
+    bool exists[NEW_FILES];
+} new_files_t;
+
+static bool
+s_check_absent (buf_t *why, const char *folder, new_files_t *files)
+{
+    struct stat about;
+    for (unsigned at = 0; at < NEW_FILES; at++) {
+        if (!keys_path (why, files->paths[at], folder, s_new_files[at], ""))
+            return false;
+        files->exists[at] = lstat (files->paths[at], &about) == 0;
+    }
+    //  The operator may have provided a certificate with its key, and a configuration.
+    for (unsigned at = 0; at <= (files->exists[NEW_TLS_CERTIFICATE] ? NEW_USERS : NEW_TLS_KEY); at++)
+        if (files->exists[at])
+            return text_fail (why, "%s: already exists and was not changed", files->paths[at]);
+    return true;
+}
+
+static void
+s_remove_new_files (const new_files_t *files, const keys_tls_t *tls)
+{
+    for (unsigned at = 0; at < NEW_FILES; at++)
+        if (!files->exists[at])
+            unlink (files->paths[at]);
+    if (*tls->authority_key)
+        unlink (tls->authority_key);
+}
 
 static bool
 s_write_folder (buf_t *why, const char *folder, const cluster_keys_t *keys, const client_key_t *admin)
@@ -298,6 +317,34 @@ s_write_settings (buf_t *why, const char *folder, const char *endpoints, char pa
     return good;
 }
 
+//  Creates all files or none. The lock keeps a failure from removing the files of a concurrent command.
+//  `settings` receives the path of the configuration, or is NULL if none is wanted.
+static bool
+s_create_all (const tool_t *self, buf_t *why, const cluster_keys_t *keys, const client_key_t *admin,
+              keys_tls_t *tls, char *settings)
+{
+    const char *folder = tls->directory;
+    bool had_folder = access (folder, F_OK) == 0;
+    if (!s_make_folder (why, folder, 0755))
+        return false;
+    int lock = open (folder, O_RDONLY | O_CLOEXEC);
+    if (lock >= 0)
+        (void) flock (lock, LOCK_EX);
+    new_files_t files;
+    bool has_begun = s_check_absent (why, folder, &files) && s_write_client (why, tls->admin_key, admin);
+    bool good = has_begun && s_write_folder (why, folder, keys, admin) && keys_tls_create (self, why, tls)
+                && (!settings || s_write_settings (why, folder, admin->endpoints, settings));
+    if (has_begun && !good) {
+        unlink (tls->admin_key);
+        s_remove_new_files (&files, tls);
+    }
+    if (!good && !had_folder)
+        rmdir (folder);
+    if (lock >= 0)
+        close (lock);
+    return good;
+}
+
 static void
 s_print_created (const char *folder, const char *settings, const char *path)
 {
@@ -323,7 +370,8 @@ s_new (tool_t *self, const char *folder)
     key_pair_new (&keys.server[0], &admin.server[0]);
     key_pair_new (&keys.member[0], &half);
     key_pair_new (&admin.secret, &half);
-    bool good = s_endpoints (&why, s_options.members ? s_options.members : "127.0.0.1", admin.endpoints)
+    bool good = keys_members_endpoints (&why, s_options.members ? s_options.members : "127.0.0.1",
+                                        admin.endpoints)
                 && (self->key ? s_copy_path (&why, path, self->key)
                               : s_own_path (&why, path, "default", true));
     if (good && access (path, F_OK) == 0) {
@@ -335,9 +383,7 @@ s_new (tool_t *self, const char *folder)
     keys_tls_t tls = {
         .directory = folder, .endpoints = admin.endpoints, .members = s_options.members, .admin_key = path
     };
-    good = good && s_make_folder (&why, folder, 0755) && s_write_folder (&why, folder, &keys, &admin)
-           && keys_tls_create (self, &why, &tls) && s_write_client (&why, path, &admin)
-           && (!lists_members || s_write_settings (&why, folder, admin.endpoints, settings));
+    good = good && s_create_all (self, &why, &keys, &admin, &tls, lists_members ? settings : nullptr);
     sodium_memzero (&keys, sizeof keys);
     sodium_memzero (&admin, sizeof admin);
     if (!good)
@@ -462,6 +508,9 @@ s_server_update (const tool_t *self, const char *folder)
     char path[S_PATH_MAX];
     cluster_keys_t keys;
     bool good = keys_path (&why, path, folder, "cluster.key", "") && s_read_cluster (&why, path, &keys);
+    char endpoints[KEYS_ENDPOINTS_MAX + 1];
+    for (int at = 2; good && at < self->operand_count; at++) // No file changes unless all can be read
+        good = s_read_endpoints (&why, self->operands[at], endpoints);
     for (int at = 2; good && at < self->operand_count; at++) {
         good = s_update_client (&why, self->operands[at], &keys);
         if (good && !self->json)
@@ -515,6 +564,17 @@ s_prompt_password (buf_t *why, char password[S_PASSWORD_ROOM])
     return size != 0 && whole;
 }
 
+//  A server only warns about a doubtful pattern, so that it still starts with an existing file.
+static bool
+s_check_new_line (buf_t *why, bytes_t line)
+{
+    users_t *alone = users_read ("", line, why);
+    const char *doubt = alone ? strchr (users_warning (alone), ' ') : nullptr; // After the file and line
+    bool good = alone && (!doubt || text_fail (why, "the user was not added:%s", doubt));
+    users_destroy (&alone);
+    return good;
+}
+
 //  Adds a user's line to the file, if the whole file is right with it.
 static bool
 s_add_line (buf_t *why, const char *path, const char *proof, const tool_t *self)
@@ -523,12 +583,14 @@ s_add_line (buf_t *why, const char *path, const char *proof, const tool_t *self)
     bool good = secret_file_read (path, USERS_FILE_MAX, &text, why);
     if (good && text.size && text.data[text.size - 1] != '\n')
         buf_add (&text, "\n", 1);
+    size_t start = text.size;
     text_printf (&text, "%s %s", self->operands[1], proof);
     for (int at = 2; at < self->operand_count; at++)
         text_printf (&text, " %s", self->operands[at]);
     buf_add (&text, "\n", 1);
     users_t *users = good && !text.failed ? users_read (path, buf_bytes (&text), why) : NULL;
-    good = users && secret_file_replace (path, buf_bytes (&text), why);
+    good = users && s_check_new_line (why, bytes_after (buf_bytes (&text), start))
+           && secret_file_replace (path, buf_bytes (&text), why);
     if (good && *users_warning (users))
         fprintf (stderr, "warning: %s\n", users_warning (users));
     users_destroy (&users);
@@ -684,7 +746,9 @@ s_effective_options (const tool_t *tool)
 {
     const char *verb = tool->operands[0];
     bool has_operand = tool->operand_count > 1;
-    if (strcmp (verb, "new") == 0 || strcmp (verb, "tls") == 0)
+    if (strcmp (verb, "tls") == 0)
+        return has_operand ? "json|members|key|self-signed" : "json|members|key|self-signed|dir";
+    if (strcmp (verb, "new") == 0)
         return has_operand ? "json|members|key" : "json|members|key|dir";
     if (strcmp (verb, "user") == 0)
         return s_options.password ? "json|password|dir" : "json|members|key|dir";
@@ -700,17 +764,21 @@ s_effective_options (const tool_t *tool)
 COMMAND (
     keys, HELP_SECURITY + 3, 1, -1,
     "new [DIR] [--members HOST,...] | keys user NAME PERMISSION... [--password] [--dir DIR] | keys "
-    "show [FILE] [--z85] | keys tls [DIR] [--members HOST,...] | keys ca [DIR] [--replace] | "
-    "keys rotate [DIR] | keys server add [DIR] | keys server update FILE... [--dir DIR] | "
+    "show [FILE] [--z85] | keys tls [DIR] [--members HOST,...] [--self-signed] | "
+    "keys ca [DIR] [--replace] | keys rotate [DIR] | keys server add [DIR] | "
+    "keys server update FILE... [--dir DIR] | "
     "keys server drop [DIR]",
     "Create and manage credentials, users and TLS certificates", .is_local = true,
     .effective_options = s_effective_options,
     .examples = "keys new --members 10.0.0.1,10.0.0.2,10.0.0.3\nkeys user app read:catalog",
-    OPTIONS (STRING ("members", "HOST,...", s_options.members, "Hosts of the cluster's members"),
+    OPTIONS (STRING ("members", "HOST,...", s_options.members,
+                     "The cluster's members, in any form that --server accepts"),
              STRING ("dir", "DIR", s_options.folder, "Key directory (default: /etc/zgrid/keys or /etc/zgrid)",
                      .alias = "folder"),
              FLAG ("password", s_options.password, "Read a password from stdin instead of creating a key"),
              FLAG ("replace", s_options.replace, "Create a new certificate authority even if there is one"),
+             FLAG ("self-signed", s_options.self_signed,
+                   "Renew without a certificate authority, so that every client needs a copy"),
              FLAG ("z85", s_options.z85,
                    "Print the keys as ZeroMQ socket options, including the secret key")))
 {

@@ -11,6 +11,7 @@
 #include "host/security/secret_file.h"
 #include "keys_authority.h"
 #include "keys_files.h"
+#include "keys_members.h"
 
 #define S_CERTIFICATES_MAX (1 << 20) // Bytes
 
@@ -53,13 +54,7 @@ s_make_certificate (buf_t *why, const keys_tls_t *self, const current_t *current
 {
     const authority_t *authority = &current->authority;
     buf_t hosts = BUF_INIT;
-    buf_add_text (&hosts, self->endpoints);
-    for (const char *at = self->members; at && *at;) {
-        size_t size = strcspn (at, ",");
-        if (certificate_is_wildcard (at))
-            text_printf (&hosts, ",%.*s", (int) size, at);
-        at += size + (at[size] == ',');
-    }
+    keys_members_hosts (self->endpoints, self->members, &hosts);
     buf_add (&hosts, "", 1);
     bool good = (!hosts.failed || text_fail (why, "out of memory"))
                 && certificate_make ((const char *) hosts.data,
@@ -113,33 +108,34 @@ keys_tls_create (const tool_t *tool, buf_t *why, keys_tls_t *self)
     return good;
 }
 
-//  Explains why clients may reject the certificate that has replaced `current`.
-static void
-s_warn_of_lockout (const tool_t *tool, const current_t *current, const char *authority_key)
+#define S_SELF_SIGN "add --self-signed and give every client the new certificate before you reload"
+
+//  Fails if the result would be a self-signed certificate that the clients of the current one reject.
+static bool
+s_check_lockout (buf_t *why, const keys_tls_t *self, const current_t *current)
 {
-    if (current->authority.key.size)
-        tool_warn (tool,
-                   "%s is now signed by its certificate authority, so clients whose copy lacks that "
-                   "authority will reject it; if you have not updated them since zgrid keys ca, do "
-                   "so before you reload",
-                   current->path);
-    else if (*current->authority.id)
-        tool_warn (tool,
-                   "%s is now self-signed, because %s, the key of its certificate authority, was not "
-                   "found; run the command again with --key and the admin's key file that it is "
-                   "stored beside, or give every client the new certificate before you reload",
-                   current->path, authority_key);
-    else if (current->origin == CERTIFICATE_FROM_AUTHORITY)
-        tool_warn (tool,
-                   "%s was issued by a certificate authority and is now self-signed, so clients that "
-                   "trust only that authority will reject it; to undo this, rename both copies back",
-                   current->path);
-    else
-        tool_warn (tool,
-                   "%s is self-signed, so every client needs the new certificate before you reload; "
-                   "run zgrid keys ca first to add an authority, and later renewals will not affect "
-                   "clients",
-                   current->path);
+    if (current->authority.key.size || self->is_self_signed || current->text.size == 0)
+        return true;
+    if (*current->authority.id)
+        return text_fail (
+            why,
+            "%s was not renewed, because %s, the key of its certificate authority, was not "
+            "found; pass --key with the admin's key file that it is stored beside, or " S_SELF_SIGN,
+            current->path, self->authority_key);
+    if (current->origin == CERTIFICATE_FROM_AUTHORITY)
+        return text_fail (why,
+                          "%s was not renewed, because it was issued by another certificate authority; renew "
+                          "it there, or " S_SELF_SIGN,
+                          current->path);
+    if (current->origin == CERTIFICATE_NONE)
+        return text_fail (why,
+                          "%s was not renewed, because it is not a PEM certificate; copy it again from a "
+                          "member, or " S_SELF_SIGN,
+                          current->path);
+    return text_fail (why,
+                      "%s was not renewed, because it is self-signed and clients would reject a new one; run "
+                      "zgrid keys ca first, or " S_SELF_SIGN,
+                      current->path);
 }
 
 bool
@@ -148,23 +144,27 @@ keys_tls_renew (const tool_t *tool, buf_t *why, keys_tls_t *self)
     current_t current = { .origin = CERTIFICATE_NONE };
     authority_t *authority = &current.authority;
     bool good = s_read_current (why, self->directory, &current);
-    if (good && !*self->endpoints && current.origin == CERTIFICATE_NONE)
+    if (good && current.origin == CERTIFICATE_NONE
+        && (!*self->endpoints || (current.text.size && !self->members)))
         good = text_fail (why,
                           "cannot tell which hosts to cover, because %s is missing or is not a PEM "
-                          "certificate; list them with --members",
+                          "certificate with LF or CRLF line endings; list them with --members",
                           current.path);
     good = good
-           && (!*authority->id
+           && (!*authority->id || self->is_self_signed
                || keys_authority_load (tool, why, self->directory, authority, self->authority_key))
-           && s_write_certificate (tool, why, self, &current);
-    if (good && !self->members && current.text.size && current.origin == CERTIFICATE_NONE)
-        tool_warn (tool,
-                   "the previous %s is not a certificate in PEM format with LF or CRLF line endings, "
-                   "so its hosts were not carried over; run the command again with --members",
-                   current.path);
+           && s_check_lockout (why, self, &current) && s_write_certificate (tool, why, self, &current);
     self->clients_need_copy = !authority->key.size || !authority->is_issuer;
-    if (good && self->clients_need_copy)
-        s_warn_of_lockout (tool, &current, self->authority_key);
+    if (good && !authority->key.size)
+        tool_warn (tool, "%s is self-signed, so every client needs the new certificate before you reload%s",
+                   current.path,
+                   *authority->id ? "" : "; after zgrid keys ca, later renewals will not affect clients");
+    else if (good && self->clients_need_copy)
+        tool_warn (tool,
+                   "%s is now signed by its certificate authority, so clients whose copy lacks that "
+                   "authority will reject it; if you have not updated them since zgrid keys ca, do "
+                   "so before you reload",
+                   current.path);
     s_clear_current (&current);
     return good;
 }

@@ -11,6 +11,7 @@ typedef struct {
     const char *endpoints; // The certificate covers their hosts
     const char *members;   // --members, for its wildcards. If NULL, the current hosts stay covered.
     const char *admin_key; // A new authority's key goes beside this file; may be NULL
+    bool is_self_signed;   // A renewal does not use the authority
 
     //  Results
     char authority_key[PATH_ROOM]; // The file with the authority's private key; empty without an authority
@@ -21,8 +22,8 @@ typedef struct {
 bool
 keys_tls_create (const tool_t *tool, buf_t *why, keys_tls_t *self);
 
-//  Replaces the certificate and its key. Without the authority's key, it warns, and the result is self-
-//  signed.
+//  Replaces the certificate and its key. Without the authority's key it fails and changes nothing, unless
+//  `is_self_signed` is set or there is no certificate yet.
 bool
 keys_tls_renew (const tool_t *tool, buf_t *why, keys_tls_t *self);
 

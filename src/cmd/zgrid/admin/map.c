@@ -9,7 +9,6 @@
 #include "cmd/zgrid/command_line/commands.h"
 #include "cmd/zgrid/queries/durability.h"
 #include "map_impact.h"
-#include "cmd/zgrid/command_line/removal.h"
 #include "cmd/zgrid/command_line/text_table.h"
 
 static struct {
@@ -145,7 +144,7 @@ s_refuse (tool_t *self, unsigned number, const char *word)
     char sentence[MAP_SENTENCE_MAX];
     map_kind_t kind = map_settings_list[number].kind;
     return tool_complain (self, "%s%s, not %s", map_setting_explain (number, sentence),
-                          kind == MAP_KIND_TIME   ? " (30s, 500ms, 500)"
+                          kind == MAP_KIND_TIME   ? " (30s, 500ms)"
                           : kind == MAP_KIND_SIZE ? " (4G, 4GiB, 4294967296)"
                                                   : "",
                           *word ? word : "an empty string");
@@ -182,7 +181,25 @@ s_predict (json_t *cluster, const char *const *words, size_t count, map_settings
            && map_change_is_allowed (before, after, why);
 }
 
-//  Sends "map" NAME and pairs of words, with warnings about what the settings will and will not do.
+//  Rejects a change that makes a setting ineffective, or sets one that is.
+static bool
+s_check_effect (const tool_t *self, const char *map, const map_settings_t *before,
+                const map_settings_t *after)
+{
+    for (unsigned number = 0; number < MAP_SETTINGS; number++) {
+        char text[MAP_SENTENCE_MAX];
+        if (map_setting_has_no_effect (after, number)
+            && (before->mode != after->mode
+                || map_settings_get (before, number) != map_settings_get (after, number)))
+            return tool_reject (self,
+                                "%s has no effect on an AP map, so map %s was not changed; use a CP map, or "
+                                "keep that setting at its default",
+                                map_setting_describe (after, number, text), map);
+    }
+    return true;
+}
+
+//  Sends "map" NAME and pairs of words, unless the settings look like a mistake.
 static int
 s_apply (tool_t *self, const char *const *words, size_t count)
 {
@@ -190,10 +207,15 @@ s_apply (tool_t *self, const char *const *words, size_t count)
     map_settings_t before, after;
     json_auto_t *cluster = cluster_fetch_current (self->client, self->map, &status);
     bool is_valid = s_predict (cluster, words, count, &before, &after);
+    if (is_valid && !s_check_effect (self, words[1], &before, &after))
+        return EXIT_USAGE;
     //  A map with entries cannot change its mode.
     if (is_valid && before.mode == after.mode
-        && map_impact_announce (self, cluster, words[1], &before, &after))
-        removal_count_down (s_options.yes, NULL, NULL);
+        && map_impact_announce (self, cluster, words[1], &before, &after) && !s_options.yes)
+        return tool_complain (self,
+                              "map %s was not changed, because most of its entries could be deleted; rerun "
+                              "with --yes to confirm",
+                              words[1]);
     int code = cluster_carry_out (self, words, count);
     if (!is_valid || code != EXIT_DONE)
         return code;
@@ -207,6 +229,17 @@ s_apply (tool_t *self, const char *const *words, size_t count)
                        map_setting_describe (&after, number, text), words[1]);
     }
     return code;
+}
+
+//  A small size without a unit was probably meant as megabytes or gigabytes.
+static bool
+s_check_unit (const tool_t *self, unsigned number, const char *word, uint64_t value)
+{
+    constexpr uint64_t plausible_bytes = 1 << 20;
+    map_kind_t kind = map_settings_list[number].kind;
+    if (kind == MAP_KIND_SIZE && value && value < plausible_bytes && !strpbrk (word, "BKMGTbkmgt"))
+        return tool_reject (self, "the size %s has no unit; add B, K, M or G, as in %sM", word, word);
+    return kind != MAP_KIND_TIME || tool_check_time_unit (self, word);
 }
 
 //  Sends "map" NAME and pairs of words, whose values may have units. Ignores case.
@@ -225,6 +258,8 @@ s_set (tool_t *self, const char *name, const char *const *pairs, int count)
         const char *word = map_setting_is_word (number) ? s_small (pairs[at + 1], small) : pairs[at + 1];
         if (!map_setting_read_units (number, bytes_str (word), &value))
             return s_refuse (self, number, pairs[at + 1]);
+        if (!s_check_unit (self, number, word, value))
+            return EXIT_USAGE;
         words[2 + at] = map_settings_list[number].name;
         words[3 + at] = map_setting_print (number, value, texts[at / 2]);
     }
@@ -256,7 +291,7 @@ COMMAND (map, HELP_ADMIN + 3, 1, -1,
          " map revert MAP | map list [--all] | map show MAP",
          "Create, list and configure maps",
          .examples = "map create cache --mode ap\nmap set sessions ttl 30m",
-         OPTIONS (FLAG ("yes", s_options.yes, "Skip the countdown before entries are deleted"),
+         OPTIONS (FLAG ("yes", s_options.yes, "Confirm settings that delete most entries"),
                   FLAG ("all", s_options.all, "Include internal maps"),
                   STRING ("mode", "cp|ap", s_options.mode,
                           "Prefer consistency (cp) or availability (ap) in a network partition"),

@@ -20,6 +20,8 @@ typedef struct {
     const char *alias;         // Another name for the option, or NULL
     const char *excludes;      // An option that cannot be combined with this one
     const char *overridden_by; // A flag with which this option has no effect
+    bool needs_unit;           // A TTL, lease or delay; see tool_check_time_unit
+    bool is_repeated;          // Set by the parser if it was given with different values
     const char *given;         // Set by the parser to the value, or to "" for a flag
 } tool_option_t;
 
@@ -29,6 +31,7 @@ typedef struct {
 #define STRING(name, value, to, ...) { name, value, .text = &(to), .about = __VA_ARGS__ }
 #define CHOICE(name, words, to, ...) { name, words, .choice = &(to), .about = __VA_ARGS__ }
 #define TIME(name, to, limit, ...) { name, "TIME", .time_ms = &(to), .max = (limit), .about = __VA_ARGS__ }
+#define LIFETIME(name, to, limit, ...) TIME (name, to, limit, __VA_ARGS__, .needs_unit = true)
 #define NUMBER(name, value, to, limit, valid, ...)                                                           \
     { name, value, .number = &(to), .max = (limit), .expected = (valid), .about = __VA_ARGS__ }
 #define COUNT(to, ...) NUMBER ("count", "N", to, INT32_MAX, "a positive integer", __VA_ARGS__)
@@ -61,7 +64,7 @@ typedef struct tool_command {
     //  These run before and after the standard checks, without a connection. They report their errors.
     bool (*check_operands) (const tool_t *tool);
     bool (*prepare) (tool_t *tool);
-    //  Returns the options that have an effect, such as "json|dir". Any other one causes a warning.
+    //  Returns the options that have an effect, such as "json|dir". Any other one is reported.
     const char *(*effective_options) (const tool_t *tool);
     //  Answers in place of `run` if the server is still starting, which is otherwise a timeout.
     int (*while_starting) (tool_t *tool, const char *reason);

@@ -112,6 +112,9 @@ context_apply (tool_t *self, const char *name)
     const char *server = getenv ("ZGRID_SERVER"), *key = getenv ("ZGRID_KEY");
     if (!name && (self->endpoint || (server && *server)))
         return true;
+    const char *error = name ? nullptr : server_check_environment (self->key != nullptr);
+    if (error)
+        return tool_reject (self, "%s", error);
     s_found = context_read (self);
     if (!s_found)
         return false;
@@ -120,7 +123,6 @@ context_apply (tool_t *self, const char *name)
     if (!context && name)
         return tool_reject (self, "no context named %s; see zgrid context list", name);
     self->context = context ? meant : NULL;
-    self->server_is_blank = !name && server;
     if (!self->endpoint)
         self->endpoint = json_string_value (json_object_get (context, "server"));
     if (!self->map)
@@ -159,17 +161,19 @@ s_list (const tool_t *self, json_t *all)
     return EXIT_DONE;
 }
 
-//  Adding a context again for the same cluster keeps the fields that the command does not name. Those of a
-//  context for another cluster are dropped, because they could send commands to the wrong place.
-static void
+//  Adding a context again for the same cluster keeps the fields that the command does not name. For another
+//  cluster it fails, because everything that uses the name would go there.
+static bool
 s_carry_over (const tool_t *self, const char *name, json_t *previous, json_t *added)
 {
     const char *identity = self->endpoint ? "server" : "key";
-    if (json_equal (json_object_get (previous, identity), json_object_get (added, identity)))
-        json_object_update_missing (added, previous);
-    else
-        tool_warn (self, "context %s had another %s, so all its previous settings are replaced", name,
-                   identity);
+    if (!json_equal (json_object_get (previous, identity), json_object_get (added, identity)))
+        return tool_reject (self,
+                            "context %s already exists with another %s; choose another name, or first run "
+                            "zgrid context remove %s",
+                            name, identity, name);
+    json_object_update_missing (added, previous);
+    return true;
 }
 
 //  Changes the contexts. Returns the exit code; -1: they are to be written.
@@ -194,8 +198,10 @@ s_change (const tool_t *self, json_t *all, const char *word, const char *name)
         free (key);
         if (self->map_named)
             json_object_set_new (added, "map", json_string (self->map));
-        if (known)
-            s_carry_over (self, name, json_object_get (contexts, name), added);
+        if (known && !s_carry_over (self, name, json_object_get (contexts, name), added)) {
+            json_decref (added);
+            return EXIT_USAGE;
+        }
         bool good = json_object_set_new (contexts, name, added) == 0;
         //  The first one is used from then on
         if (good && !known && !current && json_object_size (contexts) == 1)

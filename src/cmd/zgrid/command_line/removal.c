@@ -62,11 +62,6 @@ s_address (const tool_t *tool, char address[KEYS_ENDPOINTS_MAX + 1])
 void
 removal_announce (const tool_t *tool, const char *format, ...)
 {
-    if (tool->server_is_blank && tool->context)
-        tool_warn (tool, "ZGRID_SERVER is set but empty, so the current context \"%s\" is used",
-                   tool->context);
-    else if (tool->server_is_blank)
-        tool_warn (tool, "ZGRID_SERVER is set but empty, so the default server is used");
     va_list arguments;
     va_start (arguments, format);
     char address[KEYS_ENDPOINTS_MAX + 1];

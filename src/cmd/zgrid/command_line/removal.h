@@ -1,5 +1,4 @@
-//  removal: warns before a command removes data, so that a user who meant another cluster, map or unit
-//  can still stop it. Nothing here asks a question or fails, because scripts rely on these commands.
+//  removal: says where a command is about to remove data, and how much.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef ZGRID_REMOVAL_H_INCLUDED
 #define ZGRID_REMOVAL_H_INCLUDED
@@ -15,7 +14,7 @@ void
 removal_announce_at (const tool_t *tool, zgrid_client_t *client, const char *url, const char *format, ...)
     __attribute__ ((format (printf, 4, 5)));
 
-//  True if removing this many entries calls for a countdown.
+//  True if removing this many entries needs a confirmation.
 static inline bool
 removal_is_most (uint64_t removed, uint64_t entries)
 {

@@ -28,6 +28,17 @@ s_given_or_default (const char *given)
 }
 
 const char *
+server_check_environment (bool has_key)
+{
+    const char *server = getenv ("ZGRID_SERVER"), *key = getenv ("ZGRID_KEY");
+    if (server && !*server)
+        return "ZGRID_SERVER is set but empty; set it to a server, unset it, or pass --server";
+    if (!server && !has_key && key && !*key)
+        return "ZGRID_KEY is set but empty; set it to a key file, unset it, or pass --server";
+    return nullptr;
+}
+
+const char *
 server_of (const char *given, const char **why)
 {
     s_text = s_given_or_default (given);

@@ -11,6 +11,11 @@
 #define SERVER_STANDARD "tcp://127.0.0.1:3320"
 #define SERVER_WANTED "use the server's node.client endpoint"
 
+//  For a command line that names no server. Returns an error if the variable that would choose one is set but
+//  empty, which is usually a script's mistake, and otherwise NULL. `has_key` says that a key file was given.
+const char *
+server_check_environment (bool has_key);
+
 //  The endpoints of the given address; else of ZGRID_SERVER; else the default. They are safe to print: the
 //  rest of a URL is kept for the functions below. NULL: the URL is invalid, see why.
 const char *

@@ -35,6 +35,7 @@ shell_run (int argc, char **argv)
 
 #    include "commands.h"
 #    include "context.h"
+#    include "secret_arguments.h"
 #    include "cmd/zgrid/terminal/words.h"
 
 #    define LINES_KEPT 1000
@@ -88,7 +89,8 @@ s_start (const s_shell_t *self, const char *const *words, int count, int out)
         dup2 (out, STDOUT_FILENO);
         dup2 (none, STDERR_FILENO);
     }
-    execv ("/proc/self/exe", (char **) (uintptr_t) all);
+    if (secret_arguments_export (all))
+        execv ("/proc/self/exe", (char **) (uintptr_t) all);
     _exit (127);
 }
 

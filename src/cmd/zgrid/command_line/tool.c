@@ -220,6 +220,14 @@ tool_size (const char *text, uint64_t max, uint64_t *value)
     return quantity_read (bytes_str (text), QUANTITY_BYTES, value) == QUANTITY_OK && *value <= max;
 }
 
+bool
+tool_check_time_unit (const tool_t *self, const char *text)
+{
+    if (strpbrk (text, "smhdSHD") || !strpbrk (text, "123456789"))
+        return true;
+    return tool_reject (self, "the time %s has no unit; add ms, s, m, h or d, as in %ss", text, text);
+}
+
 //  Reads all of stdin. NULL: see errno.
 static char *
 s_read_all (size_t *size)
@@ -252,7 +260,7 @@ bool
 tool_value (const tool_t *self, const char *operand, zgrid_bytes_t *value, char **own)
 {
     *own = NULL;
-    if (strcmp (operand, "-")) {
+    if (strcmp (operand, "-") != 0) {
         *value = zgrid_str (operand);
         return true;
     }

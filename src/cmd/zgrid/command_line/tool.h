@@ -27,7 +27,6 @@ enum { PLUGIN_OK, PLUGIN_WARNING, PLUGIN_CRITICAL, PLUGIN_UNKNOWN };
 typedef struct {
     const char *endpoint;
     const char *context;  // The context that is in use, or NULL
-    bool server_is_blank; // No server was named, although ZGRID_SERVER is set
     const char *map;
     bool map_named; // events: those of this map
     bool map_explicit; // --map is part of this command, and does not come from a context or the shell
@@ -100,6 +99,11 @@ bool
     tool_time (const char *text, uint64_t min, uint64_t max, uint64_t *value);
 bool
     tool_size (const char *text, uint64_t max, uint64_t *value);
+
+//  Rejects a valid time other than 0 that has no unit, and then returns false. Other tools take plain numbers
+//  as seconds, so reading them as milliseconds would end a TTL or a lease a thousand times too early.
+[[nodiscard]] bool
+tool_check_time_unit (const tool_t *self, const char *text);
 
 //  The value of an operand: itself, or all of stdin for "-". *own: memory to free. False: cannot be read, and
 //  reported.

@@ -109,7 +109,7 @@ s_warn_if_dismissed (const tool_t *tool, int probe, int status)
 
 COMMAND (put, HELP_ENTRIES + 2, 2, 2, "KEY VALUE [--ttl TIME] [--nx | --xx] [--fence TOKEN]", "Store a value",
          .uses_map = true, .examples = "put greeting hello --ttl 5m\nput photo - < photo.jpg",
-         OPTIONS (TIME ("ttl", s_options.ttl_ms, INT64_MAX, "Expire the entry after this time"),
+         OPTIONS (LIFETIME ("ttl", s_options.ttl_ms, INT64_MAX, "Expire the entry after this time"),
                   FLAG ("nx", s_options.if_absent, "Store only if the key does not exist", .excludes = "xx"),
                   FLAG ("xx", s_options.if_present, "Store only if the key exists"), S_FENCE))
 {
@@ -165,8 +165,8 @@ s_parse_delta (tool_t *tool)
 COMMAND (incr, HELP_ENTRIES + 4, 1, 2, "KEY [DELTA] [--initial-ttl TIME] [--fence TOKEN]",
          "Add to an integer and print the result", .uses_map = true, .prepare = s_parse_delta,
          .examples = "incr stock -5\nincr requests:ann --initial-ttl 1m",
-         OPTIONS (TIME ("initial-ttl", s_options.ttl_ms, INT64_MAX,
-                        "Set this TTL only if the counter is created"),
+         OPTIONS (LIFETIME ("initial-ttl", s_options.ttl_ms, INT64_MAX,
+                            "Set this TTL only if the counter is created"),
                   S_FENCE))
 {
     int64_t result = 0;
@@ -197,8 +197,10 @@ COMMAND (expire, HELP_ENTRIES + 6, 2, 2, "KEY TIME [--fence TOKEN]", "Set the TT
 {
     zgrid_options_t options = ZGRID_OPTIONS_INIT;
     if (!tool_time (tool->operands[1], 1, INT64_MAX, &options.ttl_ms))
-        return tool_complain (tool, "invalid time: %s; expected at least 1 ms, such as 30s, 500ms or 500",
+        return tool_complain (tool, "invalid time: %s; expected at least 1 ms, such as 30s or 500ms",
                               tool->operands[1]);
+    if (!tool_check_time_unit (tool, tool->operands[1]))
+        return EXIT_USAGE;
     options.fence = s_options.fence;
     int probe = s_probe_kept (tool, tool->map, tool->operands[0]);
     int status = zgrid_client_expire (tool->client, tool->map, zgrid_str (tool->operands[0]), &options);

@@ -156,8 +156,8 @@ s_run (s_keeper_t *self)
 COMMAND (keep, HELP_LOCKS + 5, 3, -1, "KEY VALUE [--ttl TIME] [--ready COMMAND] -- PROGRAM...",
          "Keep an entry for as long as a program runs", .uses_map = true, .is_lazy = true,
          .examples = "keep worker/7 tcp://10.0.0.7:5555 --ttl 3s -- ./worker",
-         OPTIONS (TIME ("ttl", s_options.ttl_ms, 3600000, "How long the entry outlives a crash",
-                        .default_text = "10s"),
+         OPTIONS (LIFETIME ("ttl", s_options.ttl_ms, 3600000, "How long the entry outlives a crash",
+                            .default_text = "10s"),
                   STRING ("ready", "COMMAND", s_options.ready,
                           "Keep the entry only while this shell command succeeds")))
 {

@@ -25,7 +25,8 @@ static struct {
     uint64_t lease_ms, wait_ms, count;
 } s_options;
 
-#define S_LEASE TIME ("lease", s_options.lease_ms, 3600000, "How long the lock is held unless it is renewed")
+#define S_LEASE                                                                                              \
+    LIFETIME ("lease", s_options.lease_ms, 3600000, "How long the lock is held unless it is renewed")
 
 extern char **environ;
 
@@ -74,8 +75,10 @@ COMMAND (lease, HELP_LOCKS + 4, 3, 3, "KEY TOKEN TIME", "Renew the lease on a lo
     if (!s_token (tool, tool->operands[1], &token))
         return EXIT_USAGE;
     if (!tool_time (tool->operands[2], 1, LEASE_MAX_MS, &lease_ms))
-        return tool_complain (tool, "invalid lease, expected 1 to %d ms (such as 30s, 500ms or 500): %s",
+        return tool_complain (tool, "invalid lease, expected 1 to %d ms (such as 30s or 500ms): %s",
                               LEASE_MAX_MS, tool->operands[2]);
+    if (!tool_check_time_unit (tool, tool->operands[2]))
+        return EXIT_USAGE;
     int status = zgrid_client_lease (tool->client, tool->map, zgrid_str (tool->operands[0]), token,
                                      (uint32_t) lease_ms);
     return tool_finish (tool, status);

@@ -215,8 +215,10 @@ s_extend (const tool_t *self)
 {
     uint64_t lease_ms;
     if (!tool_time (self->operands[3], 1, UINT32_MAX, &lease_ms))
-        return tool_complain (self, "invalid lease, expected 1 ms to 49 days (such as 30s, 500ms or 500): %s",
+        return tool_complain (self, "invalid lease, expected 1 ms to 49 days (such as 30s or 500ms): %s",
                               self->operands[3]);
+    if (!tool_check_time_unit (self, self->operands[3]))
+        return EXIT_USAGE;
     return s_report (self, s_send_receipt (self, (uint32_t) lease_ms));
 }
 
@@ -258,8 +260,9 @@ COMMAND (
     "Push, take and acknowledge the jobs of a queue", .uses_map = true,
     .examples = "queue push mail welcome:ann\nqueue take mail --wait 10s\nqueue ack mail $receipt",
     OPTIONS (FLAG ("raw", s_options.raw, "Do not print a newline after the value", .overridden_by = "json"),
-             TIME ("lease", s_options.lease_ms, 3600000, "How long the job is held unless it is extended"),
-             TIME ("delay", s_options.delay_ms, INT64_MAX, "Keep the job from workers for this time"),
+             LIFETIME ("lease", s_options.lease_ms, 3600000,
+                       "How long the job is held unless it is extended"),
+             LIFETIME ("delay", s_options.delay_ms, INT64_MAX, "Keep the job from workers for this time"),
              NUMBER ("max-attempts", "N", s_options.max_attempts, 65535, "1 to 65535",
                      "Move the job to the dead-letter queue after N failed attempts"),
              STRING ("reason", "TEXT", s_options.reason,

@@ -82,6 +82,8 @@ activity_print_slow (FILE *out, json_t *rows)
                         cluster_text (row, "address"), cluster_text (row, "user"), cluster_text (row, "name"),
                         cluster_text (row, "map"));
         const char *status = cluster_text (row, "status"), *command = cluster_text (row, "command");
+        if (strcmp (cluster_text (row, "map"), STATS_TABLE_HIDDEN) == 0)
+            command = cluster_text (row, "op");
         if (strcmp (status, "OK") != 0 && strcmp (status, "NOTFOUND") != 0)
             text_table_add (&table, "%s  -> %s\n", command, status);
         else

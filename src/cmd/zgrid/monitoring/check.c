@@ -100,11 +100,12 @@ static void
 s_find_warnings (json_t *hints, stats_table_t *table)
 {
     buf_t text = BUF_INIT;
+    stats_table_id_t which = stats_table_which (table);
     uint32_t rows = stats_table_settle (table), found = 0;
     for (uint32_t row = 0; row < rows; row++) {
         buf_reset (&text);
-        if (warning_write (stats_table_which (table), stats_table_row (table, row), true, &text)
-                == WARNING_NONE
+        const cell_t *cells = stats_table_row (table, row);
+        if (warning_write (which, cells, !stats_table_row_is_hidden (which, cells), &text) == WARNING_NONE
             || text.failed)
             continue;
         if (found++ < WARNINGS_PER_TABLE)

@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "base/text/utf8.h"
 #include "cluster/health/health.h"
@@ -453,19 +454,66 @@ s_row_sample (const s_writer_t *self, bytes_t row, const char *const *labels, ui
     s_number (self, number);
 }
 
+static bool
+s_is_hidden (bytes_t row)
+{
+    return bytes_is (tree_text (row, "map"), STATS_TABLE_HIDDEN);
+}
+
+//  Rows without names cannot be told apart. Their maximum still lets an alert fire, so there is one series
+//  for each value of the last label, which is never hidden.
+static void
+s_hidden_rows (const s_writer_t *self, bytes_t table, const char *const *labels, const s_fact_t *fact)
+{
+    constexpr size_t groups_max = 8;
+    bytes_t groups[groups_max], row;
+    uint64_t largest[groups_max] = {};
+    size_t used = 0;
+    uint32_t count;
+    while (labels[1])
+        labels++;
+    for (mp_reader_t rows = tree_array (table, "rows", &count); count && mp_raw (&rows, &row); count--) {
+        if (!s_is_hidden (row))
+            continue;
+        bytes_t group = tree_text (row, *labels);
+        size_t at = 0;
+        while (at < used && !bytes_equal (groups[at], group))
+            at++;
+        if (at == groups_max)
+            continue;
+        groups[at] = group;
+        used += at == used;
+        largest[at] = MAX (largest[at], tree_number (row, fact->fact));
+    }
+    for (size_t at = 0; at < used; at++) {
+        text_printf (self->out, "%s{map=\"" STATS_TABLE_HIDDEN "\",%s=\"", self->name, *labels);
+        s_label_value (self->out, groups[at]);
+        buf_add_text (self->out, "\"} ");
+        s_number (self, largest[at] * fact->times);
+    }
+}
+
 //  Writes the first rows of a table, which are its largest.
 static void
 s_rows (s_writer_t *self, bytes_t table, uint32_t most, const char *const *labels, const s_fact_t *facts,
         size_t fact_count)
 {
     for (const s_fact_t *fact = facts; table.size && fact < facts + fact_count; fact++) {
-        uint32_t count;
-        bytes_t row;
+        uint32_t count, written = 0;
+        bool has_hidden = false;
         mp_reader_t rows = tree_array (table, "rows", &count);
         s_begin (self, "zgrid_", fact->metric, fact->unit, fact->kind);
         s_describe (self, fact->purpose);
-        for (uint32_t at = 0; at < count && at < most && mp_raw (&rows, &row); at++)
+        for (bytes_t row; count && written < most && mp_raw (&rows, &row); count--) {
+            if (s_is_hidden (row)) {
+                has_hidden = true;
+                continue;
+            }
             s_row_sample (self, row, labels, tree_number (row, fact->fact) * fact->times);
+            written++;
+        }
+        if (has_hidden && fact->kind == S_GAUGE) // The maximum of several counters is not a counter
+            s_hidden_rows (self, table, labels, fact);
     }
 }
 

@@ -11,6 +11,7 @@
 #include "base/text/utf8.h"
 #include "cluster/view/view.h"
 #include "monitoring/statistics/slow_log.h"
+#include "monitoring/statistics/visibility.h"
 #include "monitoring/statistics/warnings.h"
 #include "tree.h"
 #include "protocol/status.h"
@@ -21,18 +22,17 @@
 
 static const struct {
     stats_table_id_t which;
-    uint32_t rows;   // That each member is asked for, and that are written
-    bool keeps_rows; // The row of a map that the viewer may not read stays, without its names
-} s_tables[] = { { TABLE_usage, S_MEMBERS_MAX, true },
-                 { TABLE_queues, 100, true },
-                 { TABLE_watchers, 20, true },
-                 { TABLE_slow, 4 * SLOW_LOG_ROOM, true },
-                 { TABLE_maps, 100, false },
-                 { TABLE_hot, 20, false },
-                 { TABLE_big, 20, false },
-                 { TABLE_locks, 100, false },
-                 { TABLE_kept, 100, false },
-                 { TABLE_lapses, 20, false } };
+    uint32_t rows; // That each member is asked for, and that are written
+} s_tables[] = { { TABLE_usage, S_MEMBERS_MAX },
+                 { TABLE_queues, 100 },
+                 { TABLE_watchers, 20 },
+                 { TABLE_slow, 4 * SLOW_LOG_ROOM },
+                 { TABLE_maps, 100 },
+                 { TABLE_hot, 20 },
+                 { TABLE_big, 20 },
+                 { TABLE_locks, 100 },
+                 { TABLE_kept, 100 },
+                 { TABLE_lapses, 20 } };
 #define S_TABLES (sizeof s_tables / sizeof *s_tables)
 
 typedef struct {
@@ -179,23 +179,6 @@ s_map_of (const stats_table_info_t *info, const cell_t *cells)
     return NULL;
 }
 
-static bool
-s_may_see (const user_t *viewer, const bytes_t *map)
-{
-    return !map || (viewer && users_may (viewer, map->size ? RIGHT_READ : RIGHT_ADMIN, *map));
-}
-
-//  These are the only texts that come from zgrid and not from an application.
-static bool
-s_is_public (const char *column)
-{
-    static const char *const names[] = { "member", "type", "state", "scope", "op", "status", "protocol" };
-    for (size_t at = 0; at < sizeof names / sizeof *names; at++)
-        if (strcmp (column, names[at]) == 0)
-            return true;
-    return false;
-}
-
 static void
 s_write_bytes (bytes_t bytes, buf_t *out)
 {
@@ -216,7 +199,7 @@ s_write_row (const stats_table_info_t *info, const cell_t *cells, bool shows_nam
         const column_t *column = &info->columns[at];
         if (column->kind == CELL_ID_NUMBER || column->kind >= CELL_NUMBER)
             text_printf (out, ",\"%s\":%" PRIu64, column->name, cells[at].number);
-        else if (shows_names || s_is_public (column->name)) {
+        else if (shows_names || visibility_is_public (column)) {
             text_printf (out, ",\"%s\":", column->name);
             s_write_bytes (cells[at].bytes, out);
         }
@@ -235,11 +218,8 @@ s_write_table (const overview_t *self, size_t table, const user_t *viewer, buf_t
         const cell_t *cells = stats_table_row (self->tables[table], row);
         const bytes_t *map = s_map_of (&info, cells);
         stats_table_id_t which = s_tables[table].which;
-        bool is_lock = which == TABLE_locks
-                       || (which == TABLE_lapses && bytes_is (cells[CELL_lapses_type].bytes, "lock"));
-        bool shows_names = s_may_see (viewer, map)
-                           || (is_lock && map && viewer && users_may (viewer, RIGHT_LOCK, *map));
-        if (map && bytes_has_prefix (*map, S_INTERNAL_MAPS) && !s_tables[table].keeps_rows)
+        bool shows_names = visibility_of_row (viewer, which, cells);
+        if (map && bytes_has_prefix (*map, S_INTERNAL_MAPS) && !visibility_keeps_rows (which))
             continue;
         if (s_tables[table].which == TABLE_slow) {
             uint64_t took = cells[CELL_slow_took_ns].number;
@@ -248,7 +228,7 @@ s_write_table (const overview_t *self, size_t table, const user_t *viewer, buf_t
             slowest = took > slowest ? took : slowest;
         }
         hidden += !shows_names;
-        if (!shows_names && !s_tables[table].keeps_rows)
+        if (!shows_names && !visibility_keeps_rows (which))
             continue;
         buf_add_text (out, written++ ? "," : "");
         s_write_row (&info, cells, shows_names, out);
@@ -265,12 +245,12 @@ s_write_warnings (const overview_t *self, const user_t *viewer, buf_t *out)
     const char *separator = "";
     buf_add_text (out, ",\"warnings\":[");
     for (size_t table = 0; table < S_TABLES; table++) {
-        stats_table_info_t info = stats_table_info (s_tables[table].which);
         for (uint32_t row = 0, written = 0; row < self->rows[table] && written < WARNINGS_PER_TABLE; row++) {
             const cell_t *cells = stats_table_row (self->tables[table], row);
             buf_reset (&text);
             warning_t warning = warning_write (s_tables[table].which, cells,
-                                               s_may_see (viewer, s_map_of (&info, cells)), &text);
+                                               visibility_of_row (viewer, s_tables[table].which, cells),
+                                               &text);
             if (warning == WARNING_NONE || text.failed)
                 continue;
             text_printf (out, "%s{\"certain\":%s,\"text\":", separator,

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/timer_heap.h"
 #include "monitoring/statistics/event_log.h"
+#include "monitoring/statistics/visibility.h"
 #include "history.h"
 #include "metrics.h"
 #include "overview.h"
@@ -359,11 +360,8 @@ s_dashboard_policy (buf_t *out)
 
 //  0: the answers are not there, or malformed.
 static unsigned
-s_write (const site_t *self, size_t page, bool openmetrics, buf_t *out)
+s_write (const site_t *self, size_t page, const bytes_t *answers, bool openmetrics, buf_t *out)
 {
-    bytes_t answers[S_QUESTIONS];
-    for (size_t at = 0; at < S_QUESTIONS; at++)
-        answers[at] = buf_bytes (&self->jobs[page].answers[at]);
     switch (s_pages[page].form) {
         case S_FORM_METRICS:
             if (answers[S_COUNTERS].size == 0 && self->jobs[page].waiting.size == 0)
@@ -396,6 +394,35 @@ s_write (const site_t *self, size_t page, bool openmetrics, buf_t *out)
     return 0;
 }
 
+//  The table that a question asks for, if it has names that not every viewer may see.
+static stats_table_id_t
+s_restricted_table (size_t question)
+{
+    const char *word = s_questions[question].op == OP_STATS ? s_questions[question].word : nullptr;
+    stats_table_id_t which = word ? stats_table_find (bytes_str (word)) : STATS_TABLE_NONE;
+    return visibility_restricts (which) ? which : STATS_TABLE_NONE;
+}
+
+static unsigned
+s_write_for (const site_t *self, size_t page, const user_t *viewer, bool openmetrics, buf_t *out)
+{
+    bytes_t answers[S_QUESTIONS];
+    buf_t filtered[S_QUESTIONS];
+    bool good = true;
+    for (size_t at = 0; at < S_QUESTIONS; at++) {
+        answers[at] = buf_bytes (&self->jobs[page].answers[at]);
+        filtered[at] = (buf_t) BUF_INIT;
+        if (answers[at].size == 0 || s_restricted_table (at) == STATS_TABLE_NONE)
+            continue;
+        good = good && visibility_filter_reply (viewer, s_restricted_table (at), answers[at], &filtered[at]);
+        answers[at] = buf_bytes (&filtered[at]);
+    }
+    unsigned status = good ? s_write (self, page, answers, openmetrics, out) : 0;
+    for (size_t at = 0; at < S_QUESTIONS; at++)
+        buf_clear (&filtered[at]);
+    return status;
+}
+
 static const char *
 s_type (size_t page, bool openmetrics)
 {
@@ -419,40 +446,60 @@ s_type (size_t page, bool openmetrics)
 #define S_GREET_MS 100 // A node that has no cluster yet does not take listeners
 #define S_HELLO 1      // Id of a request; those of questions are larger, for rounds begin at 1
 #define S_MARK(page, openmetrics) (1 + 2 * (unsigned) (page) + (openmetrics))
+#define S_MARK_LATER S_MARK (S_PAGES, 0)
 
-//  Writes the page once for all who wait for it in the same form.
+//  Returns NULL for a page that is the same for everybody.
+static const user_t *
+s_viewer (const site_t *self, size_t page, const http_connection_t *client)
+{
+    for (size_t at = 0; at < S_QUESTIONS; at++)
+        if (s_pages[page].questions & 1u << at && s_restricted_table (at) != STATS_TABLE_NONE)
+            return visitor_user (&self->config.visitors, client);
+    return nullptr;
+}
+
+//  Writes the page once for all clients of one viewer that wait for it in the same form.
+static void
+s_answer_viewer (site_t *self, size_t page, bool openmetrics, const user_t *viewer)
+{
+    buf_t body = BUF_INIT, policy = BUF_INIT;
+    unsigned status = s_write_for (self, page, viewer, openmetrics, &body);
+    if (s_pages[page].form == S_FORM_OVERVIEW)
+        s_dashboard_policy (&policy);
+    if (status == 0 || body.failed || policy.failed) {
+        buf_reset (&body);
+        status = 503;
+        if (self->jobs[page].waiting.size)
+            s_add_waiting (self, buf_bytes (&self->jobs[page].waiting), &body);
+        else
+            buf_add_text (&body, "the node did not respond\n");
+    }
+    shared_buffer_t *shared = shared_buffer_new (&body);
+    http_answer_t answer = { .status = status,
+                             .type = status == 503 ? "text/plain; charset=utf-8" : s_type (page, openmetrics),
+                             .policy = policy.failed ? NULL : (const char *) policy.data,
+                             .body = buf_bytes (&body),
+                             .shared = shared };
+    if (shared)
+        shared_buffer_take (shared, &body);
+    for (http_connection_t *client; (client = http_marked (self->http, S_MARK (page, openmetrics)));)
+        if (s_viewer (self, page, client) == viewer)
+            http_answer (client, &answer);
+        else
+            http_mark (client, S_MARK_LATER);
+    for (http_connection_t *client; (client = http_marked (self->http, S_MARK_LATER));)
+        http_mark (client, S_MARK (page, openmetrics));
+    shared_buffer_release (&shared);
+    buf_clear (&policy);
+    buf_clear (&body);
+}
+
 static void
 s_answer_all (site_t *self, size_t page)
 {
-    for (unsigned openmetrics = 0; openmetrics < 2; openmetrics++) {
-        http_connection_t *client = http_marked (self->http, S_MARK (page, openmetrics));
-        buf_t body = BUF_INIT, policy = BUF_INIT;
-        unsigned status = client ? s_write (self, page, openmetrics, &body) : 0;
-        if (client && s_pages[page].form == S_FORM_OVERVIEW)
-            s_dashboard_policy (&policy);
-        if (status == 0 || body.failed || policy.failed) {
-            buf_reset (&body);
-            status = 503;
-            if (self->jobs[page].waiting.size)
-                s_add_waiting (self, buf_bytes (&self->jobs[page].waiting), &body);
-            else
-                buf_add_text (&body, "the node did not respond\n");
-        }
-        shared_buffer_t *shared = client ? shared_buffer_new (&body) : NULL;
-        http_answer_t answer = { .status = status,
-                                 .type = status == 503 ? "text/plain; charset=utf-8"
-                                                       : s_type (page, openmetrics),
-                                 .policy = policy.failed ? NULL : (const char *) policy.data,
-                                 .body = buf_bytes (&body),
-                                 .shared = shared };
-        if (shared)
-            shared_buffer_take (shared, &body);
-        for (; client; client = http_marked (self->http, S_MARK (page, openmetrics)))
-            http_answer (client, &answer);
-        shared_buffer_release (&shared);
-        buf_clear (&policy);
-        buf_clear (&body);
-    }
+    for (unsigned openmetrics = 0; openmetrics < 2; openmetrics++)
+        for (http_connection_t *client; (client = http_marked (self->http, S_MARK (page, openmetrics)));)
+            s_answer_viewer (self, page, openmetrics, s_viewer (self, page, client));
 }
 
 static void

@@ -12,6 +12,7 @@
 #include "base/text/text.h"
 #include "base/text/utf8.h"
 #include "stats_request.h"
+#include "visibility.h"
 
 #define S_LINE_MAX 400 // Once the column `command` has this many bytes, further arguments are left out
 
@@ -137,9 +138,7 @@ slow_log_next_word (bytes_t *words, bool reveals, bytes_t *word)
 bool
 slow_log_reveals (slow_log_viewer_t viewer, const slow_log_record_t *record)
 {
-    return !viewer.is_proxy
-           && (!viewer.user
-               || users_may (viewer.user, record->map.size ? RIGHT_READ : RIGHT_ADMIN, record->map));
+    return !viewer.is_proxy && (!viewer.user || visibility_of_map (viewer.user, record->map, false));
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -72,7 +72,7 @@ typedef struct {
     bool is_proxy;      // It passes the rows on to others, as the HTTP listener does
 } slow_log_viewer_t;
 
-//  The permission to monitor reveals names. Arguments also need the permission to read the record's map.
+//  True if the viewer may see the record's arguments. A proxy gets only names, which it has to filter itself.
 bool
 slow_log_reveals (slow_log_viewer_t viewer, const slow_log_record_t *record);
 

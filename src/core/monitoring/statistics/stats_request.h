@@ -19,7 +19,7 @@ typedef struct {
     bytes_t after;          // Maps: continue after this name. Locks and kept entries: the cursor
     uint64_t first;         // Partitions: first one to list, one after the requested key
     bool is_relayed;        // Another member asks on behalf of a client
-    const struct user *viewer; // The caller sets this for a filtered table. NULL sees no rows
+    const struct user *viewer; // Set by the caller; see visibility.h
 } stats_request_t;
 
 //  Formats bytes as hex, terminated by a zero and truncated to the room. Returns text.

@@ -54,6 +54,8 @@ struct stats_table {
     uint32_t count, room;
     bool more;
     buf_t cursor;
+    stats_table_filter_fn *filter;
+    void *filter_arg;
     row_t *bound; // Smallest last row among the parts that have more rows; rows after it may be incomplete
 };
 
@@ -104,6 +106,7 @@ stats_table_destroy (stats_table_t **self_p)
     mem_free (self->rows);
     buf_clear (&self->cursor);
     mem_free (self->bound);
+    mem_free (self->filter_arg);
     mem_free (self);
     *self_p = NULL;
 }
@@ -160,8 +163,32 @@ s_copy (const stats_table_t *self, const cell_t *cells)
 }
 
 bool
+stats_table_row_is_hidden (stats_table_id_t which, const cell_t *cells)
+{
+    stats_table_info_t info = stats_table_info (which);
+    for (unsigned at = 0; which != TABLE_maps && at < info.columns_count; at++)
+        if (bytes_is (cells[at].bytes, STATS_TABLE_HIDDEN) && strcmp (info.columns[at].name, "map") == 0)
+            return true;
+    return false;
+}
+
+void
+stats_table_set_filter (stats_table_t *self, stats_table_filter_fn *filter, void *arg)
+{
+    mem_free (self->filter_arg);
+    self->filter = filter;
+    self->filter_arg = arg;
+}
+
+bool
 stats_table_add (stats_table_t *self, const cell_t *cells)
 {
+    cell_t filtered[STATS_TABLE_COLUMNS_MAX];
+    if (self->filter) {
+        cells = memcpy (filtered, cells, self->info.columns_count * sizeof *cells);
+        if (!self->filter (self->filter_arg, self->which, filtered))
+            return true;
+    }
     if (self->count == S_ROWS_MAX || !mem_reserve (&self->rows, &self->room, self->count, sizeof (row_t *)))
         return false;
     row_t *row = s_copy (self, cells);
@@ -260,7 +287,8 @@ stats_table_settle (stats_table_t *self)
     for (uint32_t at = 0; at < self->count; at++) {
         row_t *row = self->rows[at];
         bool beyond = self->bound && s_compare_ids (row, self->bound) > 0;
-        bool same = count && s_compare_ids (self->rows[count - 1], row) == 0;
+        bool same = count && s_compare_ids (self->rows[count - 1], row) == 0
+                    && !stats_table_row_is_hidden (self->which, row->cells);
         if (same && !beyond)
             s_join (self->rows[count - 1], row);
         self->more = self->more || beyond;
@@ -467,7 +495,7 @@ s_merge_bound (stats_table_t *self, bool any)
 }
 
 static bool
-s_merge_rows (stats_table_t *self, mp_reader_t *reader, uint32_t *taken)
+s_merge_rows (stats_table_t *self, mp_reader_t *reader)
 {
     //  One for each column; only tables with few rows contain histograms
     histogram_t histograms[STATS_TABLE_COLUMNS_MAX];
@@ -476,8 +504,9 @@ s_merge_rows (stats_table_t *self, mp_reader_t *reader, uint32_t *taken)
         if (self->info.columns[at].kind == CELL_HISTOGRAM)
             if (!(buckets = mem_alloc (STATS_TABLE_COLUMNS_MAX * sizeof *buckets)))
                 return false;
-    bool whole = mp_array (reader, taken);
-    for (uint32_t row = 0; whole && row < *taken; row++)
+    uint32_t count = 0;
+    bool whole = mp_array (reader, &count);
+    for (uint32_t row = 0; whole && row < count; row++)
         whole = s_merge_row (self, reader, histograms, buckets);
     mem_free (buckets);
     return whole;
@@ -487,7 +516,7 @@ bool
 stats_table_merge (stats_table_t *self, bytes_t encoded)
 {
     mp_reader_t reader = mp_of (encoded);
-    uint32_t pairs, taken = 0;
+    uint32_t pairs, before = self->count;
     bool found = false;
     if (!mp_map (&reader, &pairs))
         return false;
@@ -497,13 +526,13 @@ stats_table_merge (stats_table_t *self, bytes_t encoded)
         if (!mp_bytes (&reader, &name))
             return false;
         if (bytes_equal (name, bytes_str ("rows"))) {
-            if (found || !s_merge_rows (self, &reader, &taken))
+            if (found || !s_merge_rows (self, &reader))
                 return false;
             found = true;
         } else if (bytes_equal (name, bytes_str ("more"))) {
             if (!mp_next (&reader, &token) || token.kind != MP_BOOL)
                 return false;
-            if (token.integer && found && !s_merge_bound (self, taken > 0))
+            if (token.integer && found && !s_merge_bound (self, self->count > before))
                 return false;
         } else if (bytes_is (name, "cursor")) {
             bytes_t part;

@@ -81,13 +81,6 @@ stats_table_has_cursor (stats_table_id_t which)
     return which == TABLE_locks || which == TABLE_kept;
 }
 
-//  True for the tables in which a user sees only the rows of the maps that it has access to.
-static inline bool
-stats_table_is_filtered (stats_table_id_t which)
-{
-    return stats_table_has_cursor (which) || which == TABLE_lapses;
-}
-
 //  Parameters of histograms in tables: precision 3.2 %, up to 18 minutes in nanoseconds.
 #define STATS_TABLE_BITS 4
 #define STATS_TABLE_TOP 40
@@ -100,6 +93,13 @@ typedef struct {
     const histogram_t *histogram; // With the parameters above; NULL: empty
 } cell_t;
 
+//  Replaces the map and the key in a row whose names the viewer may not see (visibility.h). Such rows are
+//  never merged, because they may be about different keys.
+#define STATS_TABLE_HIDDEN "(hidden)"
+
+bool
+stats_table_row_is_hidden (stats_table_id_t which, const cell_t *cells);
+
 typedef struct stats_table stats_table_t;
 typedef struct stats stats_t; // Defined in stats.h
 
@@ -111,6 +111,12 @@ void
 
 stats_table_id_t
     stats_table_which (const stats_table_t *self);
+
+//  A filter sees each row before it is added. It may change the cells, or return false to leave the row out.
+//  The table takes over `arg`, which is NULL or comes from mem_alloc.
+typedef bool (stats_table_filter_fn) (const void *arg, stats_table_id_t which, cell_t *cells);
+void
+stats_table_set_filter (stats_table_t *self, stats_table_filter_fn *filter, void *arg);
 
 //  Adds a copy of a row; cells are in the order of the columns. False: out of memory.
 bool

@@ -9,6 +9,7 @@
 #include "cmd_config.h"
 #include "redis/commands/commands.h"
 #include "monitoring/http/tree.h"
+#include "monitoring/statistics/visibility.h"
 #include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_access.h"
 
@@ -63,6 +64,7 @@ s_copy_native (s_entries_t *self, const redis_request_t *request, bytes_t table)
         slow_log_record_t record = { .number = tree_number (row, "number"),
                                      .at = tree_number (row, "at"),
                                      .took = tree_number (row, "took_ns"),
+                                     .map = tree_text (row, "map"),
                                      .address = tree_text (row, "address") };
         if (bytes_equal (tree_text (row, "protocol"), bytes_str ("redis"))
             || record.took < gateway_command_stats (request_gateway (request))->threshold
@@ -120,20 +122,22 @@ s_write_entry (redis_request_t *request, const slow_log_record_t *entry)
     resp_writer_t writer = request_writer (request);
     const user_t *user = gateway_users (request_gateway (request)) ? request_connection (request)->user
                                                                    : NULL;
-    bool reveals = slow_log_reveals ((slow_log_viewer_t) { .user = user }, entry);
+    bool is_visible = !user || visibility_of_map (user, entry->map, false);
     bytes_t words = entry->words, word;
     uint32_t count = 0;
-    while (slow_log_next_word (&words, reveals, &word))
+    while (slow_log_next_word (&words, true, &word))
         count++;
+    count = is_visible ? count : MIN (count, 2);
     resp_write_array (writer, 6);
     resp_write_int (writer, (int64_t) (entry->at * 1000 + entry->number % 1000));
     resp_write_int (writer, (int64_t) (entry->at / 1000));
     resp_write_int (writer, (int64_t) (entry->took / 1000));
     resp_write_array (writer, count);
-    for (words = entry->words; slow_log_next_word (&words, reveals, &word);)
-        resp_write_bulk (writer, word);
-    resp_write_bulk (writer, entry->address);
-    resp_write_bulk (writer, entry->name);
+    words = entry->words;
+    for (uint32_t at = 0; at < count && slow_log_next_word (&words, true, &word); at++)
+        resp_write_bulk (writer, is_visible || at == 0 ? word : bytes_str (STATS_TABLE_HIDDEN));
+    resp_write_bulk (writer, is_visible ? entry->address : bytes_str (""));
+    resp_write_bulk (writer, is_visible ? entry->name : bytes_str (""));
 }
 
 static void

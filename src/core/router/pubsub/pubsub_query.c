@@ -17,6 +17,7 @@ s_reply_list (uint64_t id, unsigned status, uint32_t count, buf_t *encoded, buf_
     buf_clear (&tree);
 }
 
+//  Keyspace channels are left out, because their names contain keys, which need the permission to read.
 static void
 s_channels (pubsub_t *self, const request_t *request, buf_t *out)
 {
@@ -37,6 +38,7 @@ s_channels (pubsub_t *self, const request_t *request, buf_t *out)
     buf_reset (&self->body);
     while ((topic = topics_next (self->topics, &place, topic))) {
         if (topic->kind != TOPIC_CHANNEL || !topic_wanted (topic)
+            || bytes_has_prefix (topic_name (topic), "__keyspace@")
             || !glob_match (glob, topic_name (topic), &steps))
             continue;
         wire_add_bytes (&self->body, topic_name (topic));

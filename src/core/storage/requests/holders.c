@@ -2,8 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "holders.h"
 
-#include "protocol/security/users.h"
-
 _Static_assert(CELL_locks_idle_s == CELL_kept_idle_s && CELL_locks_idle_s == CELL_lapses_idle_s,
                "the three tables must begin with the same columns");
 
@@ -76,11 +74,4 @@ holding_fill_cells (const holding_t *self, uint64_t wall, cell_t *cells)
     cells[CELL_locks_renewed_at].number = renewed;
     cells[CELL_locks_age_s].number = acquired && now > acquired ? now - acquired : 0;
     cells[CELL_locks_idle_s].number = renewed && now > renewed ? now - renewed : 0;
-}
-
-bool
-holders_are_visible (const struct user *viewer, bytes_t map, bool is_kept)
-{
-    return viewer
-           && (users_may (viewer, RIGHT_READ, map) || (!is_kept && users_may (viewer, RIGHT_LOCK, map)));
 }

@@ -35,8 +35,4 @@ holding_describe (holding_t *self, const storage_t *storage, const partition_t *
 void
 holding_fill_cells (const holding_t *self, uint64_t wall, cell_t *cells);
 
-//  True if the user may see the locks, or the kept entries, of a map. NULL may see nothing.
-bool
-holders_are_visible (const struct user *viewer, bytes_t map, bool is_kept);
-
 #endif

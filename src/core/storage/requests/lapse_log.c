@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/token_bucket.h"
+#include "monitoring/statistics/visibility.h"
 
 typedef struct {
     holding_t holding;
@@ -71,8 +72,7 @@ s_report (const s_ring_t *ring, const struct user *viewer, stats_table_t *table)
         cells[CELL_lapses_type].bytes = bytes_str (lapse->holding.is_kept ? "kept" : "lock");
         cells[CELL_lapses_cause].bytes = bytes_str (s_causes[lapse->cause]);
         cells[CELL_lapses_omitted].number = lapse->omitted;
-        if (holders_are_visible (viewer, cells[CELL_lapses_map].bytes, lapse->holding.is_kept)
-            && !stats_table_add (table, cells))
+        if (visibility_of_row (viewer, TABLE_lapses, cells) && !stats_table_add (table, cells))
             return false;
     }
     return true;

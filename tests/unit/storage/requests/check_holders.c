@@ -1,7 +1,6 @@
-//  check_holders: when holders are recorded, and who may see them.
+//  check_holders: when holders are recorded.
 //  SPDX-License-Identifier: MPL-2.0
 #include "lib/test.h"
-#include "protocol/security/users.h"
 #include "storage/requests/holders.h"
 
 TEST_CASE ("holders", .timeout = TEST_TIMEOUT);
@@ -16,14 +15,4 @@ TEST (a_grant_and_a_renewal_both_record_a_holder)
              renewed = holders_renew (&call, &(lock_t) { .token = 1 }, &room);
     ck_assert (holder_is_known (&first));
     ck_assert (holder_is_known (&renewed));
-}
-
-TEST (the_lock_permission_reveals_locks_but_no_kept_entries)
-{
-    const user_rule_t rule = { RIGHT_LOCK, bytes_str ("jobs") };
-    const user_t user = { .rules = &rule, .rules_count = 1 };
-    ck_assert (holders_are_visible (&user, rule.pattern, false));
-    ck_assert (!holders_are_visible (&user, rule.pattern, true));
-    ck_assert (!holders_are_visible (&user, bytes_str ("other"), false));
-    ck_assert (!holders_are_visible (NULL, rule.pattern, false));
 }
