@@ -614,15 +614,19 @@ typedef struct {
     uint32_t page;     // Approximate entries per page (0: 1,000)
     uint32_t parallel; // Pages per request (0: 16). A request covers at most 10,000 entries, and may take
                        // 1 MiB of memory here, and the largest value
+    const char *type;  // Only keys of this type, such as "hash"; NULL: all. With "leased", the iterator
+                       // returns a queue's key once for each of its leased jobs
 } zgrid_iterator_options_t;
 
 #define ZGRID_ITERATOR_OPTIONS_INIT                                                                          \
     {                                                                                                        \
-        sizeof (zgrid_iterator_options_t), NULL, NULL, false, 0, 0                                           \
+        sizeof (zgrid_iterator_options_t), NULL, NULL, false, 0, 0, NULL                                     \
     }
 
 //  Makes iterators, zgrid_client_size and new watches leave out kept entries, so that a program can copy a
 //  map. A watch then reports the storing of a kept entry as a removal, and zgrid_pipeline_del spares them.
+//  That call also spares a queue's delayed jobs, which are copied as a separate key. The client's reads no
+//  longer count as accesses for idle timeouts and eviction.
 ZGRID_EXPORT void
 zgrid_client_skip_kept (zgrid_client_t *self, bool skips);
 

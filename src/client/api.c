@@ -337,7 +337,8 @@ call_run_as (zgrid_client_t *self, record_t record, const zgrid_options_t *given
             *entry = entry_of (status);
         return client_fail (self, status, op_info (record.op)->name, record.map, why);
     }
-    options.given |= self->skips_kept && record.op == OP_SIZE ? OPT_skipkept : 0;
+    if (self->skips_kept)
+        options.given |= record.op == OP_SIZE ? OPT_skipkept : request_peek_option (record.op);
     record.options = &options;
     zgrid_entry_t unseen;
     zgrid_entry_t *found = entry ? entry : &unseen;

@@ -12,7 +12,7 @@
 struct zgrid_iterator {
     zgrid_client_t *client;
     char *map;
-    char *match, *regex; // NULL: no filter
+    char *match, *regex, *type; // NULL: no filter
     bool with_values;
     uint32_t count;  // Entries that a request examines
     uint64_t cursor; // Of the next page
@@ -43,8 +43,10 @@ zgrid_iterator_open (zgrid_client_t *client, const char *map, const zgrid_iterat
     self->map = mem_text (map ? map : "");
     self->match = options->match ? mem_text (options->match) : NULL;
     self->regex = options->regex ? mem_text (options->regex) : NULL;
-    if (!self->map || (options->match && !self->match) || (options->regex && !self->regex)
-        || !batch_reserve (&self->batch, 1))
+    const char *type = options->size > offsetof (zgrid_iterator_options_t, type) ? options->type : nullptr;
+    self->type = type ? mem_text (type) : nullptr;
+    if (!self->map || (type && !self->type) || (options->match && !self->match)
+        || (options->regex && !self->regex) || !batch_reserve (&self->batch, 1))
         zgrid_iterator_destroy (&self);
     return self;
 }
@@ -70,6 +72,7 @@ zgrid_iterator_destroy (zgrid_iterator_t **self_p)
         mem_free (self->map);
         mem_free (self->match);
         mem_free (self->regex);
+        mem_free (self->type);
         mem_free (self);
         *self_p = NULL;
     }
@@ -139,7 +142,8 @@ s_next_page (zgrid_iterator_t *self)
     batch_reset (&self->batch);
     options.given |= OPT_cursor | OPT_count | (self->match ? OPT_match : 0) | (self->regex ? OPT_regex : 0)
                      | (self->with_values ? OPT_withvalues : 0);
-    options.given |= client->skips_kept ? OPT_skipkept : 0;
+    options.given |= (client->skips_kept ? OPT_skipkept : 0) | (self->type ? OPT_type : 0);
+    options.type = bytes_str (self->type);
     options.cursor = self->cursor;
     options.count = self->count;
     options.match = bytes_str (self->match);

@@ -48,14 +48,15 @@ s_add (zgrid_pipeline_t *self, record_t record, const zgrid_options_t *given, in
         return -1;
     options_t options;
     bool waits = record.op == OP_LOCK || op_has_trait (record.op, TRAIT_WAITS);
-    bool skips_kept = record.op == OP_DEL && self->client->skips_kept;
+    option_set_t copying = !self->client->skips_kept ? 0
+                           : record.op == OP_DEL     ? OPT_skipkept
+                                                     : request_peek_option (record.op);
     //  Most replies have no metadata, and decoding takes time
-    if (status == ZGRID_OK
-        && (given || skips_kept || self->client->timeout_ms != CLIENT_TIMEOUT_MS || waits)) {
+    if (status == ZGRID_OK && (given || copying || self->client->timeout_ms != CLIENT_TIMEOUT_MS || waits)) {
         uint32_t timeout_ms; // The pipeline has one timeout for all
         status = request_options (self->client, given, &options, &timeout_ms);
         request_wait (self->client, record.op, &options, &timeout_ms);
-        options.given |= skips_kept ? OPT_skipkept : 0;
+        options.given |= copying;
         record.options = &options;
     }
     if (record.op == OP_NONE)

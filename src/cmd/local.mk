@@ -25,7 +25,8 @@ zgrid_LDADD = libzgrid-transfer.la libzgrid-core.la libzgrid.la $(MSGPACK_LIBS) 
 zgrid_SOURCES = \
     src/cmd/backup/archive.c src/cmd/backup/backup.c src/cmd/backup/backup_follow.c src/cmd/backup/prune.c \
     src/cmd/backup/restore.c src/cmd/backup/restore_map.c src/cmd/backup/restore_plan.c \
-    src/cmd/transfer/collections.c src/cmd/transfer/dump.c src/cmd/transfer/import.c src/cmd/transfer/import_audit.c \
+    src/cmd/transfer/collections.c src/cmd/transfer/dump.c src/cmd/transfer/dump_queues.c src/cmd/transfer/kept_note.c \
+    src/cmd/transfer/source_aof.c src/cmd/transfer/import.c src/cmd/transfer/import_audit.c \
     src/cmd/transfer/import_passes.c src/cmd/transfer/import_signals.c src/cmd/transfer/input_csv.c \
     src/cmd/transfer/input_elements.c src/cmd/transfer/input_entry.c src/cmd/transfer/input_json.c \
     src/cmd/transfer/input_tsv.c src/cmd/transfer/load.c src/cmd/transfer/resp_client.c src/cmd/transfer/snapshots.c \

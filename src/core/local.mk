@@ -205,6 +205,7 @@ libzgrid_core_la_SOURCES += \
     src/core/storage/operations/script_clock.c \
     src/core/storage/queues/consumer_attempts.c src/core/storage/queues/dead_letter.c src/core/storage/queues/exec_jobs.c \
     src/core/storage/queues/job_grace.c src/core/storage/queues/job_schedule.c src/core/storage/queues/op_jobs.c \
+    src/core/storage/queues/hidden_jobs.c src/core/storage/queues/leased_jobs.c \
     src/core/storage/queues/op_queue.c src/core/storage/queues/op_wait.c src/core/storage/queues/queue_mark.c \
     src/core/storage/queues/queue_report.c src/core/storage/queues/queue_tracker.c \
     src/core/storage/replication/apply.c src/core/storage/replication/apply_committed.c \

@@ -189,6 +189,27 @@ def reads_rdb_files(target):
         wait("the cleanup after SIGKILL", lambda: not os.listdir(scratch), 30)
 
 
+def reads_append_only_files(target):
+    with Redis() as redis, Wire(redis.address) as source, tempfile.TemporaryDirectory() as scratch:
+        def run(path):
+            return target.start(path, "--map", "aof", TMPDIR=scratch)
+
+        send_all(source, [("SET", "old", 1), ("SET", "gone", 1), ("CONFIG", "SET", "appendfsync", "always", "appendonly", "yes")])
+        idle = b"aof_rewrite_in_progress:0\r\naof_rewrite_scheduled:0"
+        wait("the base is written", lambda: idle in source.value("INFO", "persistence"), 30)
+        send_all(source, [("SET", "new", 2), ("RPUSH", "list", "a"), ("DEL", "gone")])
+        folder = os.path.join(redis.folder, "appendonlydir")
+        base, increment, manifest = (os.path.join(folder, name) for name in sorted(os.listdir(folder)))
+        for path in folder, base, manifest:
+            check(run(path).ends(0).lines[-1]["verified"] == 3, "the keys of " + path)
+        run(shutil.copy(base, os.path.join(redis.folder, "renamed.rdb"))).ends(2, "MALFORMED", "only one part")
+        os.truncate(increment, os.path.getsize(increment) - 3)
+        run(base).ends(5, "WRONGTYPE", "cannot load")
+        os.remove(increment)
+        run(base).ends(2, "MALFORMED", "part of the append-only file")
+        check(not os.listdir(scratch), "a temporary directory remains")
+
+
 def explains_interruptions(target):
     reached, released = threading.Event(), threading.Event()
 
@@ -257,8 +278,8 @@ def scenario():
     servers.need("redis-cli")
     with JobSite() as site:
         site.serve()
-        for test in (compares_counts, distrusts_replicas, lists_incompatibilities, reads_rdb_files, explains_interruptions,
-                     goes_back_to_redis, counts_a_zgrid_source):
+        for test in (compares_counts, distrusts_replicas, lists_incompatibilities, reads_rdb_files, reads_append_only_files,
+                     explains_interruptions, goes_back_to_redis, counts_a_zgrid_source):
             say(test.__name__)
             test(Target(site))
     return "with Valkey" if VALKEY else "without Valkey"

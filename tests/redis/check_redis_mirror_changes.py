@@ -164,7 +164,7 @@ def switches_over(source, target):
         with Mirror(source, target, "work", "--replace") as mirror:
             wait("the jobs arrive", lambda: len(new) == 2, 60)
             target.tool("--map", "work", "del", "jobs")
-            Mirror(source, target, "work", "--finish").ends(1, "MISMATCH", "lacks 1 of the keys in map work")
+            Mirror(source, target, "work", "--finish").ends(1, "MISMATCH", "lacks 2 of the keys in map work")
             check(drain(old) == ["a2", "a4"], "the source's jobs")
             lease_some(old, "b")
             wait("the jobs arrive", lambda: len(new) == 2 and len(target.tool("--map", "zgrid.mirror", "dump").lines) == 11, 60)

@@ -176,7 +176,7 @@ class Collections:
     MAP = sample_collections.MAP
 
     def fill(self, store: Store) -> None:
-        if store.source == Source.DUMP:  # It would omit the leased job
+        if store.source == Source.DUMP:  # A dump has no leases
             sample_collections.fill(store.peer, 1)
             sample_collections.verify(store.peer)
         else:

@@ -44,11 +44,8 @@ def check_copies(peer, name):
 
 
 def dump_and_load(source, peer):
-    ordinary = tool(source, "--map", "jobs", "dump")
-    check(all("queue" not in json.loads(line) for line in ordinary.stdout.splitlines()), "queues are marked unasked")
-    check(ordinary.stderr.count("--mark-queues") == 1, "expected one warning: " + ordinary.stderr)
-    marked = tool(source, "--map", "jobs", "dump", "--mark-queues")
-    check("--mark-queues" not in marked.stderr, "a needless warning: " + marked.stderr)
+    marked = tool(source, "--map", "jobs", "dump")
+    check(not marked.stderr, "a needless warning: " + marked.stderr)
     source.admin("map", "loaded", "ttl", str(HOUR_MS))
     tool(source, "--map", "loaded", "load", "-", text=marked.stdout)
     check_copies(peer, "loaded")

@@ -34,6 +34,8 @@ TESTS += tests/system/check_proxies.py
 #  Queue marks and map settings in dumps, mirrors and restores
 dist_check_SCRIPTS += tests/system/check_copied_maps.py
 TESTS += tests/system/check_copied_maps.py
+dist_check_SCRIPTS += tests/system/check_exports.py
+TESTS += tests/system/check_exports.py
 dist_check_SCRIPTS += tests/system/check_removal_warnings.py
 TESTS += tests/system/check_removal_warnings.py
 dist_check_SCRIPTS += tests/system/check_dead_letters.py

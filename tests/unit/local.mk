@@ -223,6 +223,7 @@ CORE_TESTS += tests/unit/storage/writes/check_session_replies
 
 CORE_TESTS += tests/unit/storage/queues/check_consumer_attempts
 CORE_TESTS += tests/unit/storage/queues/check_dead_letter
+CORE_TESTS += tests/unit/storage/queues/check_hidden_jobs
 CORE_TESTS += tests/unit/storage/queues/check_job_grace
 CORE_TESTS += tests/unit/storage/queues/check_job_schedule
 CORE_TESTS += tests/unit/storage/queues/check_op_queue

@@ -639,6 +639,13 @@ request_check (const zgrid_client_t *client, const record_t *record);
 void
 request_encode (buf_t *out, const record_t *record);
 
+//  The option that keeps a read from counting as an access, or 0 if the operation needs none.
+static inline option_set_t
+request_peek_option (op_t op)
+{
+    return op == OP_GET || op == OP_QUERY ? OPT_peek : 0;
+}
+
 #define REQUEST_SPARE 4u // Bytes saved if the id fits into 32 bits
 
 //  Copies an encoded record and inserts its id. Returns the end of the copy.

@@ -14,6 +14,7 @@
 #include "data/backup_files/archive_merge.h"
 #include "data/backup_files/snapshot_chunk.h"
 #include "cluster/view/map_settings_text.h"
+#include "cmd/transfer/kept_note.h"
 #include "cmd/transfer/snapshots.h"
 #include "cmd/zgrid/queries/cluster.h"
 #include "cmd/zgrid/command_line/commands.h"
@@ -803,6 +804,16 @@ s_write_files (backup_t *self, json_t *tree)
     return good;
 }
 
+static void
+s_note_kept (const tool_t *tool, json_t *tree)
+{
+    json_auto_t *maps = tool->map_explicit ? nullptr : map_list (tool, tree, nullptr);
+    if (tool->map_explicit)
+        kept_note_print (tool, tool->map);
+    JSON_EACH (map, maps)
+        kept_note_print (tool, cluster_text (map, "name"));
+}
+
 static bool
 s_back_up (backup_t *self, json_t *tree, const char *folder)
 {
@@ -818,6 +829,7 @@ s_back_up (backup_t *self, json_t *tree, const char *folder)
     if (!good)
         return false;
     s_record_time (self);
+    s_note_kept (self->tool, tree);
     json_t *summary = !self->tool->json ? NULL
                                         : json_pack ("{s:I, s:I, s:f}", "entries", (json_int_t) self->entries,
                                                      "bytes", (json_int_t) self->bytes, "seconds", seconds);

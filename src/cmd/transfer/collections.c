@@ -127,9 +127,12 @@ enum { ID_OPTIONAL = 1, ID_REQUIRED, ID_DEFAULT_TTL, ID_VERSION };
 static void
 s_add_record (collections_writer_t *self, op_t op, bytes_t key, value_t value, uint64_t id)
 {
-    static const options_t queue = { .given = OPT_queue };
+    //  A queue's schedule is copied as a separate key, so replacing the queue must leave it alone.
+    static const options_t queue = { .given = OPT_queue }, plain = { .given = OPT_plain };
     wire_request (&self->records, id, op, bytes_str (self->map), &key, &value,
-                  op == OP_UPDATE && self->is_queue ? &queue : NULL);
+                  op != OP_UPDATE  ? &plain
+                  : self->is_queue ? &queue
+                                   : nullptr);
     self->record_count++;
 }
 

@@ -15,8 +15,11 @@
 #include "cmd/zgrid/terminal/progress.h"
 #include "data/old_formats/old_hash.h"
 #include "host/clocks.h"
+#include "protocol/queue_keys.h"
 #include "collections.h"
+#include "dump_queues.h"
 #include "input_entry.h"
+#include "kept_note.h"
 #include "zgrid_collection.h"
 
 #define BATCH_RECORDS 512
@@ -24,7 +27,7 @@
 #define WARNINGS_MAX 20
 
 static struct {
-    bool mark_queues;
+    bool mark_queues; // They always are, but scripts pass the flag
     unsigned format;
 } s_options;
 
@@ -45,7 +48,8 @@ typedef struct {
     copy_batch_t collections; // The keys of the batch that are not strings
     uint32_t part;            // The number of lines of the current collection
     uint64_t incomplete;      // Collections that were left out or may be inconsistent
-    bool has_unmarked_queues; // A queue was printed as an ordinary list
+    dump_queues_t queues;
+    bool is_deferred; // The current collection is among them
 } dump_t;
 
 static void
@@ -224,15 +228,13 @@ s_print_page (void *arg, const copy_entry_t *page, const char *unsupported)
     dump_t *self = arg;
     bool last = page->present && !page->more;
     if (unsupported)
-        s_warn (self, page->key, "was left out", unsupported);
+        s_warn (self, page->key, page->is_queue ? "is incomplete" : "was left out", unsupported);
     if (last && page->changed)
         s_warn (self, page->key, "may have missing or repeated elements",
                 "it was written during the dump; stop its writers, or use `zgrid backup`");
     if (!page->present && !page->continued)
         return true;
     self->part = !page->present ? 0 : page->continued ? self->part + 1 : page->more;
-    bool marks = page->is_queue && s_options.mark_queues;
-    self->has_unmarked_queues |= page->is_queue && !marks;
     if (s_options.format == FORMAT_RESP) {
         self->dumped += last;
         return s_print_resp (self, page);
@@ -240,7 +242,7 @@ s_print_page (void *arg, const copy_entry_t *page, const char *unsupported)
     json_t *line = json_object ();
     bool good = line && json_set_bytes (line, "key", (zgrid_bytes_t) { page->key.data, page->key.size })
                 && json_object_set_new (line, "type", json_string (copy_types[page->type].name)) == 0
-                && (!marks || json_object_set_new (line, "queue", json_true ()) == 0)
+                && (!page->is_queue || json_object_set_new (line, "queue", json_true ()) == 0)
                 && (!self->part || json_object_set_new (line, "part", json_integer (self->part)) == 0)
                 && (!page->more || !page->present || json_object_set_new (line, "more", json_true ()) == 0)
                 && s_set_elements (line, page);
@@ -256,12 +258,27 @@ s_print_page (void *arg, const copy_entry_t *page, const char *unsupported)
     return false;
 }
 
+//  Queues are printed last, with their leased jobs.
+static bool
+s_print_or_defer (void *arg, const copy_entry_t *page, const char *unsupported)
+{
+    dump_t *self = arg;
+    if (!page->continued)
+        self->is_deferred = dump_queues_accepts (page);
+    if (!self->is_deferred)
+        return s_print_page (self, page, unsupported);
+    if (page->continued || dump_queues_add (&self->queues, page->key))
+        return true;
+    s_fail (self, ZGRID_NOMEM, nullptr);
+    return false;
+}
+
 static bool
 s_print_collections (dump_t *self)
 {
     copy_error_t error = { .status = ZGRID_OK };
     bool good = collections_read (self->tool->client, self->tool->map, &self->collections,
-                                  (copy_read_options_t) { .accepts_changed = true }, s_print_page, self,
+                                  (copy_read_options_t) { .accepts_changed = true }, s_print_or_defer, self,
                                   &error);
     if (error.status != ZGRID_OK)
         s_fail (self, error.status, error.text);
@@ -325,14 +342,32 @@ s_batch (dump_t *self)
     return good;
 }
 
+static bool
+s_reject_queue (void *arg, const copy_entry_t *page, const char *unsupported)
+{
+    (void) unsupported;
+    s_note_collection (arg, page->key);
+    return true;
+}
+
 static void
-s_dump (dump_t *self)
+s_print_queues (dump_t *self, copy_error_t *error)
+{
+    bool good = (s_options.format == FORMAT_CSV || dump_queues_find (&self->queues, "queue", error))
+                && dump_queues_find (&self->queues, QUEUE_SCAN_TYPE, error);
+    if (good && s_options.format == FORMAT_CSV)
+        (void) dump_queues_list (&self->queues, s_reject_queue, self, error);
+    else if (good)
+        (void) dump_queues_read (&self->queues, s_print_page, self, error);
+}
+
+//  Returns false if there is no point in reading further.
+static bool
+s_print_keys (dump_t *self)
 {
     int tries = 0;
-    //  Without the byte order mark, Excel would not read the file as UTF-8
-    if (s_options.format == FORMAT_CSV)
-        fputs ("\xef\xbb\xbf" TABLE_DUMP_HEADER "\r\n", stdout);
-    for (bool good = true; good;) {
+    bool good = true;
+    while (good) {
         zgrid_bytes_t key, value;
         int status = zgrid_iterator_next (self->iterator, &key, &value);
         if (status == ZGRID_NOTFOUND)
@@ -341,6 +376,7 @@ s_dump (dump_t *self)
             if (++tries < TRIES)
                 continue;
             s_fail (self, status, zgrid_client_error (self->tool->client));
+            good = false;
             break;
         }
         tries = 0;
@@ -350,14 +386,31 @@ s_dump (dump_t *self)
         else if (self->count == BATCH_RECORDS)
             good = s_batch (self);
     }
-    s_batch (self);
+    return s_batch (self) && good;
+}
+
+//  A queue has no key while all its jobs are leased. Its jobs can return or be taken during the scan, which
+//  may take long, so leases are listed before it, and both queues and leases after it.
+static void
+s_dump (dump_t *self)
+{
+    copy_error_t error = { .status = ZGRID_OK };
+    //  Without the byte order mark, Excel would not read the file as UTF-8
+    if (s_options.format == FORMAT_CSV)
+        fputs ("\xef\xbb\xbf" TABLE_DUMP_HEADER "\r\n", stdout);
+    (void) dump_queues_find (&self->queues, QUEUE_SCAN_TYPE, &error);
+    if (s_print_keys (self) && error.status == ZGRID_OK)
+        s_print_queues (self, &error);
+    if (error.status != ZGRID_OK)
+        s_fail (self, error.status, error.text);
 }
 
 COMMAND (dump, HELP_MAPS + 5, 0, 0, "[--format jsonl|csv|resp] [--mark-queues]",
          "Export a map as JSON Lines, CSV or Redis commands", .uses_map = true, .skips_kept = true,
          .is_long = true, .examples = "--map users dump > users.jsonl",
          OPTIONS (CHOICE ("format", "jsonl|csv|resp", s_options.format, "Output format"),
-                  FLAG ("mark-queues", s_options.mark_queues, "Record which lists are native queues")))
+                  FLAG ("mark-queues", s_options.mark_queues,
+                        "Record which lists are native queues (the default)")))
 {
     if (s_options.format == FORMAT_RESP && s_options.mark_queues)
         return tool_complain (tool,
@@ -366,6 +419,8 @@ COMMAND (dump, HELP_MAPS + 5, 0, 0, "[--format jsonl|csv|resp] [--mark-queues]",
     if (!self)
         return tool_fail (tool, ZGRID_NOMEM, NULL);
     self->tool = tool;
+    self->queues = (dump_queues_t) { tool->client, tool->map,
+                                     .drops_delays = s_options.format == FORMAT_RESP };
     zgrid_iterator_options_t options = ZGRID_ITERATOR_OPTIONS_INIT;
     self->iterator = zgrid_iterator_open (tool->client, tool->map, &options);
     self->pipeline = zgrid_pipeline_new (tool->client);
@@ -374,15 +429,8 @@ COMMAND (dump, HELP_MAPS + 5, 0, 0, "[--format jsonl|csv|resp] [--mark-queues]",
     if (self->iterator && self->pipeline) {
         s_dump (self);
         progress_end (&self->progress);
-        if (self->has_unmarked_queues && s_options.format == FORMAT_RESP)
-            tool_warn (
-                tool,
-                "native queues were dumped as ordinary lists, without their leased jobs; Redis will not "
-                "deliver their delayed jobs");
-        else if (self->has_unmarked_queues)
-            tool_warn (tool,
-                       "native queues were dumped as ordinary lists, which a default TTL or eviction can "
-                       "delete after loading; use --mark-queues to prevent that");
+        if (!self->failed)
+            kept_note_print (tool, tool->map);
         if (self->failed)
             code = self->dumped ? EXIT_PARTLY : tool_exit_code (self->first_status);
         else if (self->incomplete)
@@ -392,6 +440,7 @@ COMMAND (dump, HELP_MAPS + 5, 0, 0, "[--format jsonl|csv|resp] [--mark-queues]",
     zgrid_pipeline_destroy (&self->pipeline);
     zgrid_iterator_destroy (&self->iterator);
     copy_batch_clear (&self->collections);
+    dump_queues_close (&self->queues);
     buf_clear (&self->resp.out);
     buf_clear (&self->row);
     buf_clear (&self->base64);

@@ -302,10 +302,8 @@ s_warn_about_source (const import_t *self)
     if (source->nodes[0].role.is_replica)
         tool_warn (self->tool, "the source is a replica, so it may lack the latest writes; before you switch "
                                "over, check that it has caught up with its primary");
-    if (source->rdb && strstr (self->tool->operands[0], ".base.rdb"))
-        tool_warn (self->tool,
-                   "this is the base of an append-only file, and lacks the writes in the other files; "
-                   "to get those too, start a server on the directory and import from its URL");
+    if (source->is_zgrid)
+        tool_warn (self->tool, "kept entries and owned tables are not copied; their owners put them back");
 }
 
 static bool
@@ -431,8 +429,8 @@ s_report (const import_t *self, double seconds)
 }
 
 COMMAND (import, HELP_MAPS + 6, 1, 1, "URL|FILE [--check] [--follow] [--replace [--yes]]",
-         "Copy the data of Redis, Valkey or Olric, or of an RDB file", .uses_map = true, .skips_kept = true,
-         .is_long = true, .examples = "import redis://old-server:6379 --follow",
+         "Copy the data of Redis, Valkey or Olric, or of an RDB or AOF file", .uses_map = true,
+         .skips_kept = true, .is_long = true, .examples = "import redis://old-server:6379 --follow",
          OPTIONS (FLAG ("yes", s_options.yes, "Skip the countdown before entries are deleted"),
                   FLAG ("check", s_options.check_only, "List what will not work as before, and copy nothing"),
                   FLAG ("follow", s_options.follow, "Keep copying changes until interrupted"),

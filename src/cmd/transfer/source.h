@@ -212,4 +212,9 @@ source_redis_read (source_t *self, const source_keyspace_t *keyspace, const copy
 bool
 source_redis_select (source_node_t *node, const char *database);
 
+//  Keeps this connection's reads from counting as accesses. Servers before Redis 7.2 reject that, which is no
+//  failure.
+[[nodiscard]] bool
+source_redis_stop_touching (resp_client_t *client);
+
 #endif

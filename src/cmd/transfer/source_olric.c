@@ -85,7 +85,7 @@ s_skip_kept (resp_client_t *client, bool *skips_kept)
     if (!resp_client_next (client, &token))
         return false;
     *skips_kept = token.type == TOKEN_STRING;
-    return true;
+    return !*skips_kept || source_redis_stop_touching (client);
 }
 
 static bool

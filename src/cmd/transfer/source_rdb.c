@@ -17,9 +17,10 @@
 #include "host/clocks.h"
 #include "base/text/text.h"
 #include "cmd/transfer/copy/source_format.h"
+#include "source_aof.h"
 
 #define DIRECTORY_MAX 96 // The path of a Unix socket is limited to 108 bytes
-#define PATH_BYTES (DIRECTORY_MAX + 12)
+#define PATH_BYTES (DIRECTORY_MAX + 16)
 #define START_MS 60000
 #define LOADED_BYTES_PER_MS 200 // Far below any real rate
 #define POLL_MS 20
@@ -32,8 +33,10 @@ struct source_rdb {
     char directory[DIRECTORY_MAX], copy[PATH_BYTES], socket[PATH_BYTES], log[PATH_BYTES];
     pid_t server, cleaner; // 0 if they are not running
     int lifeline;          // The cleaner removes the directory when every copy of this descriptor is closed
-    uint64_t size;         // Of the file
-    buf_t failures;        // Why the installed servers could not load it
+    int descriptor;        // Of the directory
+    bool is_aof;
+    uint64_t size;  // Of the file
+    buf_t failures; // Why the installed servers could not load it
 };
 
 bool
@@ -65,8 +68,8 @@ s_check_file (source_rdb_t *self, const char *path, int file)
                                        : SOURCE_RDB_OTHER_FORMAT;
     return kind == SOURCE_RDB_COMPLETE
            || copy_fail (
-               self->error, ZGRID_MALFORMED,
-               "%.1000s %s. For an append-only file, start a server on it and import from its URL", path,
+               self->error, ZGRID_MALFORMED, "%.1000s %s. The name of an append-only file must end with .aof",
+               path,
                kind == SOURCE_RDB_BAD_END
                    ? "does not end like an RDB file; if it was cut off, copy it again"
                    : "is not an RDB file; decompress it if necessary, or use `zgrid load` if it is CSV or "
@@ -76,6 +79,14 @@ s_check_file (source_rdb_t *self, const char *path, int file)
 static void
 s_remove_directory (const source_rdb_t *self)
 {
+    //  A server turns a single append-only file into a directory of parts.
+    static const char *const parts[] = { "appendonlydir/appendonly.aof",
+                                         "appendonlydir/appendonly.aof.1.incr.aof",
+                                         "appendonlydir/appendonly.aof.manifest",
+                                         "appendonlydir/temp-appendonly.aof.manifest" };
+    for (size_t at = 0; at < sizeof parts / sizeof *parts; at++)
+        unlinkat (self->descriptor, parts[at], 0);
+    unlinkat (self->descriptor, "appendonlydir", AT_REMOVEDIR);
     unlink (self->copy);
     unlink (self->socket);
     unlink (self->log);
@@ -124,23 +135,47 @@ s_make_directory (source_rdb_t *self)
                           "TMPDIR is too long for a Unix socket; choose a shorter path");
     if (!mkdtemp (self->directory))
         return s_fail_system (self, "create a temporary directory");
-    snprintf (self->copy, sizeof self->copy, "%s/dump.rdb", self->directory);
+    snprintf (self->copy, sizeof self->copy, "%s/%s", self->directory,
+              self->is_aof ? "appendonly.aof" : "dump.rdb");
+    self->descriptor = open (self->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     snprintf (self->socket, sizeof self->socket, "%s/socket", self->directory);
     snprintf (self->log, sizeof self->log, "%s/log", self->directory);
     return s_start_cleaner (self)
            || copy_fail (self->error, ZGRID_UNAVAILABLE, "cannot start a process: %s", strerror (errno));
 }
 
+//  Appends a file to the copy.
 static bool
 s_copy_file (source_rdb_t *self, int file)
 {
-    int copy = open (self->copy, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    ssize_t sent = copy < 0 ? -1 : 1;
+    int copy = open (self->copy, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    ssize_t sent = copy < 0 || lseek (copy, 0, SEEK_END) < 0 ? -1 : 1;
     while (sent > 0)
         sent = sendfile (copy, file, NULL, 1u << 26);
     bool good = sent == 0 || s_fail_system (self, "copy the file");
     if (copy >= 0)
         close (copy);
+    return good;
+}
+
+//  The parts of an append-only file, joined in their order, are a valid append-only file themselves.
+static bool
+s_copy_parts (source_rdb_t *self, const buf_t *paths)
+{
+    bool good = true;
+    for (size_t at = 0; good && at < paths->size; at += strlen ((const char *) paths->data + at) + 1) {
+        const char *path = (const char *) paths->data + at;
+        int file = open (path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+        struct stat status = { 0 };
+        good = file >= 0 && fstat (file, &status) == 0
+                   ? s_copy_file (self, file)
+                   : copy_fail (self->error, ZGRID_MALFORMED,
+                                "cannot read %.1000s, which is a part of the append-only file: %s", path,
+                                strerror (errno));
+        self->size += (uint64_t) status.st_size;
+        if (file >= 0)
+            close (file);
+    }
     return good;
 }
 
@@ -162,7 +197,11 @@ s_spawn (source_rdb_t *self, const char *program)
                                   "--save",
                                   "",
                                   "--appendonly",
+                                  self->is_aof ? "yes" : "no",
+                                  "--aof-load-truncated",
                                   "no",
+                                  "--auto-aof-rewrite-percentage",
+                                  "0",
                                   "--databases",
                                   "1024",
                                   "--loglevel",
@@ -258,11 +297,11 @@ s_start_server (source_rdb_t *self)
         return true;
     if (self->failures.size == 0)
         return copy_fail (self->error, ZGRID_NOTFOUND,
-                          "reading an RDB file needs valkey-server or redis-server on the PATH; install the "
+                          "reading this file needs valkey-server or redis-server on the PATH; install the "
                           "server that wrote the file, in the same or a later version");
     return copy_fail (
         self->error, ZGRID_WRONGTYPE,
-        "cannot load the RDB file (%.*s); if it is intact, install the server version that wrote it, or "
+        "cannot load the file (%.*s); if it is intact, install the server version that wrote it, or "
         "start that server with its modules and import from its URL",
         (int) self->failures.size, (const char *) self->failures.data);
 }
@@ -276,10 +315,15 @@ source_rdb_new (const char *path, copy_error_t *error)
         return NULL;
     }
     self->error = error;
-    self->lifeline = -1;
+    self->lifeline = self->descriptor = -1;
+    buf_t parts = BUF_INIT;
+    bool good = source_aof_find_parts (path, &parts, error);
+    self->is_aof = parts.size > 0;
     int file = open (path, O_RDONLY | O_CLOEXEC | O_NONBLOCK); // Opening a FIFO would wait for a writer
-    bool good = s_check_file (self, path, file) && s_make_directory (self) && s_copy_file (self, file)
-                && s_start_server (self);
+    good = good && (self->is_aof || s_check_file (self, path, file)) && s_make_directory (self)
+           && (self->is_aof ? s_copy_parts (self, &parts) : s_copy_file (self, file))
+           && s_start_server (self);
+    buf_clear (&parts);
     if (file >= 0)
         close (file);
     if (!good)
@@ -305,6 +349,8 @@ source_rdb_destroy (source_rdb_t **self_p)
     }
     if (self->lifeline >= 0)
         close (self->lifeline);
+    if (self->descriptor >= 0)
+        close (self->descriptor);
     buf_clear (&self->failures);
     free (self);
     *self_p = NULL;

@@ -1,6 +1,6 @@
-//  source_rdb: serves an RDB file to `zgrid import`. The format changes with every major release of
-//  Redis and Valkey, so an installed server reads it. That server gets a copy of the file in a private
-//  directory, and listens only on a Unix socket there. Both disappear however this process ends.
+//  source_rdb: serves an RDB or append-only file to `zgrid import`. The format changes with every major
+//  release of Redis and Valkey, so an installed server reads it. That server gets a copy of the file in a
+//  private directory, and listens only on a Unix socket there. Both disappear however this process ends.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef ZGRID_SOURCE_RDB_H_INCLUDED
 #define ZGRID_SOURCE_RDB_H_INCLUDED

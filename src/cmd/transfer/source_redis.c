@@ -92,11 +92,21 @@ s_skip_kept (source_t *self, source_node_t *node)
                              "upgrade it, or copy its data with the zgrid tool of that release"));
 }
 
+bool
+source_redis_stop_touching (resp_client_t *client)
+{
+    resp_token_t ignored;
+    resp_client_command (client, "CLIENT", "NO-TOUCH", "ON");
+    return resp_client_next (client, &ignored);
+}
+
 static bool
 s_count_keys (source_t *self, source_node_t *node, bool *counts_writes)
 {
     bytes_t info;
     if (self->is_zgrid && !s_skip_kept (self, node))
+        return false;
+    if (!source_redis_stop_touching (node->client))
         return false;
     //  After this command, a zgrid member scans and counts only its own keys, whichever port it is on.
     if (self->is_zgrid && self->cluster) {

@@ -9,6 +9,7 @@ enum {
     FEATURE_HASH_SWEEP = 8, // The view field `hash_sweep` and SWEPT; afterward, any bytes can be a string
     FEATURE_KEYSPACE_CLASSES = 8, // The map setting `classes`, and the message APPLIED
     FEATURE_SOLE_MASTER = 8, // All members name one master to Redis Cluster clients that share a port
+    FEATURE_QUEUE_EXPIRY = 8, // Leases and schedules expire with their queue
 };
 
 #endif

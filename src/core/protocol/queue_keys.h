@@ -9,6 +9,7 @@
 
 #define QUEUE_DEAD "dead"
 #define QUEUE_SCHEDULE "zgrid-delayed" // No existing application can have meant anything else by this
+#define QUEUE_SCAN_TYPE "leased"       // With this type, SCAN returns the queue of each leased job
 #define QUEUE_BAD_NAME                                                                                       \
     "a queue with delays or dead letters needs a name that is not empty, and has } only in a hash tag"
 

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#include "protocol/queue_keys.h"
 #include "forward_impl.h"
 #include "protocol/op_options.h"
 #include "base/mem.h"
@@ -365,6 +366,7 @@ s_aim_scan (const forward_t *self, forward_record_t *record, const options_t *op
     record->scan.has_values = options->given & OPT_withvalues;
     record->scan.has_versions = options->given & OPT_withversions;
     record->scan.is_filtered = options->given & (OPT_match | OPT_regex | OPT_type | OPT_skipkept);
+    record->scan.of_leases = options->given & OPT_type && bytes_is (options->type, QUEUE_SCAN_TYPE);
     return true;
 }
 

@@ -244,7 +244,7 @@ struct forward_record {
     uint16_t op;
     struct {
         uint16_t count;
-        bool has_values, has_versions, is_filtered;
+        bool has_values, has_versions, is_filtered, of_leases;
     } scan; // The options of a SCAN through all partitions
 
     //  These follow from the request.

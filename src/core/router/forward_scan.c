@@ -25,6 +25,8 @@
 #define S_DENSE_MIN 8        // With fewer entries in a partition, its size says little about the next one's
 #define S_KEPT_BYTES (4 * SCAN_PAGE_BYTES) // Further replies are dropped, and read again for a later page
 
+static constexpr uint8_t S_TRUE = 0xc3; // In MessagePack
+
 typedef struct {
     uint64_t cursor;       // Where its unread keys begin, or 0 if it was read to the end
     uint32_t entries;      // UINT32_MAX until its size has arrived
@@ -397,6 +399,10 @@ s_new_model (const forward_record_t *record, op_t op)
     size_t elements_size = data.size;
     if (op == OP_SCAN)
         buf_add (&data, record->data + record->elements_size, record->pairs_size);
+    else if (record->scan.of_leases) { // A partition without keys can still have leases
+        wire_add_text (&data, "nodes");
+        buf_add (&data, &S_TRUE, 1);
+    }
     forward_record_t *model = data.failed ? NULL : mem_alloc (sizeof *model + data.size);
     if (model) {
         *model = (forward_record_t) { .group = record->group,
@@ -411,7 +417,8 @@ s_new_model (const forward_record_t *record, op_t op)
                                       .by_cursor = op == OP_SCAN,
                                       .scan = record->scan,
                                       .elements = record->elements,
-                                      .pair_count = op == OP_SCAN ? record->pair_count : 0,
+                                      .pair_count = op == OP_SCAN ? record->pair_count
+                                                                  : record->scan.of_leases,
                                       .elements_size = elements_size,
                                       .pairs_size = data.size - elements_size };
         record_set_kind (model, RECORD_ORDINARY);

@@ -194,8 +194,8 @@ s_show (s_reader_t *self)
         return s_print_json (self, &length, has_more);
     fflush (stdout);
     if (has_more)
-        tool_warn (tool, "showing %" PRIu64 " of %" PRId64 " %s; use --count N or `zgrid dump` to see more",
-                   self->shown, length.integer, noun);
+        tool_warn (tool, "showing %" PRIu64 " of %" PRId64 " %s; use --count %" PRId64 " to see all of them",
+                   self->shown, length.integer, noun, length.integer);
     if (self->has_cut_values)
         tool_warn (tool, "long values were shortened; use --json or a pipe to see all of them");
     return EXIT_DONE;

@@ -43,7 +43,7 @@ s_connection_obstacles (const redis_connection_t *connection)
     const multi_t *multi = &connection->multi;
     if (multi->open || multi->watched_count || multi->unguarded || !connection->authenticated
         || connection->is_sentinel || connection->tracker || connection->subscriber || connection->mute
-        || connection->skip)
+        || connection->skip || connection->peeks)
         return OBSTACLE_CONNECTION_STATE;
     if (gateway_waiting (gateway) || gateway_is_isolated (gateway) || gateway_is_paused (gateway))
         return OBSTACLE_NOT_SERVING;

@@ -339,6 +339,23 @@ cmd_copy (redis_request_t *request)
 //  ------------------------------------------------------------------------------------------------
 //  OBJECT, MEMORY
 
+//  As in Redis, examining a key is not an access.
+static void
+s_peek (redis_request_t *request, grid_request_t record, redis_reply_fn *then, uint64_t mark)
+{
+    static const options_t peek = { .given = OPT_peek };
+    record.options = &peek;
+    request_send (request, &record, then, mark);
+}
+
+static void
+s_peek_at_value (redis_request_t *request, redis_reply_fn *then, uint64_t mark)
+{
+    grid_request_t get = { OP_GET, request_map (request), request_arg (request, 2),
+                           true,   value_nil (),          nullptr };
+    s_peek (request, get, then, mark);
+}
+
 //  The encoding that Redis would use: int, embstr or raw.
 static void
 s_encoding (redis_request_t *request, const reply_t *reply, uint64_t mark)
@@ -365,7 +382,7 @@ s_encoding (redis_request_t *request, const reply_t *reply, uint64_t mark)
 void
 cmd_object_encoding (redis_request_t *request)
 {
-    request_read (request, request_arg (request, 2), s_encoding, 0);
+    s_peek_at_value (request, s_encoding, 0);
 }
 
 //  Sends an operation that does not count as an access.
@@ -446,7 +463,7 @@ s_usage (redis_request_t *request, const reply_t *reply, uint64_t key_size)
     if (reply_found_collection (reply)) {
         grid_request_t record = collection_record (request, COLLECTION_USAGE, request_arg (request, 2), NULL,
                                                    0, request_scratch (request));
-        request_send (request, &record, request_reply_int, 0);
+        s_peek (request, record, request_reply_int, 0);
         return;
     }
     if (reply->status == ZGRID_NOTFOUND)
@@ -474,7 +491,7 @@ cmd_memory_usage (redis_request_t *request)
     else if (count == 5 && samples < 0)
         request_fail_syntax (request);
     else if (request_keep (request))
-        request_read (request, request_arg (request, 2), s_usage, request_arg (request, 2).size);
+        s_peek_at_value (request, s_usage, request_arg (request, 2).size);
 }
 
 void

@@ -5,6 +5,7 @@
 
 #include <zgrid_error.h>
 
+#include "protocol/queue_keys.h"
 #include "base/text/glob.h"
 #include "data/entries/index.h"
 #include "redis/topology/cluster_redirect.h"
@@ -131,7 +132,11 @@ s_set_type (options_t *options, bytes_t name)
             options->type = bytes_str (collection_type_name (type));
             return true;
         }
-    return false;
+    if (!word_is (name, "LEASED"))
+        return false;
+    options->given |= OPT_type;
+    options->type = bytes_str (QUEUE_SCAN_TYPE);
+    return true;
 }
 
 //  MATCH, COUNT, TYPE. False: an error was sent.

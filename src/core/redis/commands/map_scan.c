@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "map_scan.h"
 
+#include "protocol/queue_keys.h"
 #include "base/timer_heap.h"
 #include "redis/topology/cluster_redirect.h"
 #include "router/split.h"
@@ -206,6 +207,8 @@ s_plan (redis_request_t *request, s_scan_t *self)
     }
     for (uint32_t most = end ? S_PARTS_MAX : S_PARTS_FIRST; self->count < most && self->next != S_NONE;) {
         options_t options = { .given = OPT_partition, .partition = s_add_part (request, self)->partition };
+        if (self->options.given & OPT_type && bytes_is (self->options.type, QUEUE_SCAN_TYPE))
+            options.given |= OPT_nodes; // A partition without keys can still have leases
         if (!s_send (request, OP_SIZE, &options, s_receive_size, self->count - 1))
             return;
     }

@@ -10,6 +10,7 @@
 #include "data/partition/log_entry.h"
 #include "storage/writes/entry_ttl.h"
 #include "base/timer_heap.h"
+#include "protocol/queue_keys.h"
 
 #define S_PIECE_BYTES (UINT64_C (128) << 10)
 #define S_NUMBER_SIZE 32
@@ -171,18 +172,26 @@ s_copy_ttl (const replaced_key_t *source, const replaced_key_t *target)
     return s_change (target, OP_PEXPIRE, value_int ((int64_t) options.time), options, LOG_CAUSE_STEP);
 }
 
+//  A sandbox moves the leased and delayed jobs of a queue itself, because later commands must see them.
+static option_set_t
+s_moves_jobs (const redis_request_t *request)
+{
+    return request_is_in_place (request) ? 0 : OPT_whole;
+}
+
 //  Executing the removal would read nodes whose copies may have been released.
 static bool
 s_remove_source (const replaced_key_t *source)
 {
-    options_t options = request_with_cause ((options_t) { 0 }, source->cause);
+    options_t options = request_with_cause ((options_t) { .given = s_moves_jobs (source->request) },
+                                            source->cause);
     grid_request_t removal = { OP_DEL, source->map, source->key, true, value_nil (), &options };
     return request_record_only (source->request, &removal, source->key.size)
-           || s_remove (source, source->cause);
+           || s_change (source, OP_DEL, value_nil (), options, source->cause);
 }
 
-bool
-replacement_move (redis_request_t *request, const grid_request_t *record, reply_t *reply)
+static bool
+s_move (redis_request_t *request, const grid_request_t *record, reply_t *reply, bool *in_pieces)
 {
     const options_t *options = record->options;
     replaced_key_t source = { request, record->map, record->key, .cause = record->op };
@@ -197,7 +206,99 @@ replacement_move (redis_request_t *request, const grid_request_t *record, reply_
         return false;
     bool is_taken = reply->status == ZGRID_OK && options->given & OPT_nx;
     *reply = (reply_t) { .status = is_taken ? ZGRID_EXISTS : ZGRID_OK };
+    *in_pieces = true;
     return is_taken
            || (s_remove (&target, LOG_CAUSE_STEP) && s_copy_pieces (&source, &target)
                && s_copy_ttl (&source, &target) && (record->op == OP_COPY || s_remove_source (&source)));
+}
+
+static bool
+s_add_leased_jobs (const replaced_key_t *target, const buf_t *push)
+{
+    if (push->size == 0)
+        return request_fail (target->request, "ERR the queue has too many leased jobs to move them; stop its "
+                                              "workers, and try again when they have finished");
+    value_t value = { .kind = VALUE_TREE, .bytes = buf_bytes (push) };
+    return s_change (target, OP_UPDATE, value, (options_t) { 0 }, LOG_CAUSE_STEP);
+}
+
+//  The keys of the schedules that belong to the source and the target. A name that cannot have one is empty.
+typedef struct {
+    buf_t source, target;
+} schedules_t;
+
+static bool
+s_load_schedule (redis_request_t *request, bytes_t queue, bool loads, buf_t *key)
+{
+    bool is_valid = queue_key_with (queue, QUEUE_SCHEDULE, key);
+    key->size = is_valid ? key->size : 0;
+    return (!key->failed && (!is_valid || !loads || request_load_key (request, buf_bytes (key))))
+           || request_fail (request, REDIS_OOM);
+}
+
+//  Sets *is_queue, and prepares the schedules if `key` is a queue.
+static bool
+s_examine (const replaced_key_t *key, const grid_request_t *record, schedules_t *schedules, bool *is_queue)
+{
+    redis_request_t *request = key->request;
+    grid_request_t query = collection_record (request, COLLECTION_ISQUEUE, key->key, nullptr, 0,
+                                              request_words (request));
+    reply_t reply;
+    query.map = key->map;
+    if (!s_call (request, &query, &reply))
+        return false;
+    *is_queue = reply.status == ZGRID_OK && reply.value.kind == VALUE_INT && reply.value.integer;
+    return !*is_queue
+           || (s_load_schedule (request, record->key, true, &schedules->source)
+               && s_load_schedule (request, record->value.bytes, !(record->options->given & OPT_into),
+                                   &schedules->target));
+}
+
+static bool
+s_move_schedule (const replaced_key_t *target, grid_request_t record, const schedules_t *schedules)
+{
+    redis_request_t *request = target->request;
+    options_t options = *record.options;
+    reply_t reply = { .status = ZGRID_NOTFOUND };
+    bool in_pieces;
+    options.given &= ~OPT_nx;
+    record.options = &options;
+    record.key = buf_bytes (&schedules->source);
+    record.value.bytes = buf_bytes (&schedules->target);
+    const grid_request_t exists = { OP_EXISTS, record.map, record.key, true, value_nil (), nullptr };
+    const replaced_key_t replaced = { request, target->map, record.value.bytes, .cause = OP_DEL };
+    if (record.key.size && !s_call (request, &exists, &reply))
+        return false;
+    if (reply.status != ZGRID_OK)
+        return !replaced.key.size || s_remove (&replaced, OP_DEL);
+    if (!replaced.key.size)
+        return request_fail (request, "ERR " QUEUE_BAD_NAME);
+    return s_move (request, &record, &reply, &in_pieces) && collection_has_result (request, &reply);
+}
+
+//  In place, the storage moves a queue's leased and delayed jobs too, unless it has to be copied in pieces.
+bool
+replacement_move (redis_request_t *request, const grid_request_t *record, reply_t *reply)
+{
+    options_t options = *record->options;
+    grid_request_t move = *record;
+    const replaced_key_t source = { request, record->map, record->key, .cause = record->op };
+    const replaced_key_t target = { request, options.given & OPT_into ? options.into : record->map,
+                                    record->value.bytes, .cause = record->op };
+    schedules_t schedules = { BUF_INIT, BUF_INIT };
+    bool is_in_place = request_is_in_place (request), in_pieces = false, is_queue = false;
+    options.given |= s_moves_jobs (request);
+    move.options = &options;
+    bool good = (is_in_place || s_examine (&source, &move, &schedules, &is_queue))
+                && s_move (request, &move, reply, &in_pieces);
+    if (good && reply->status == ZGRID_OK && is_in_place && in_pieces)
+        good = s_examine (&target, &move, &schedules, &is_queue);
+    if (good && reply->status == ZGRID_OK && is_queue) {
+        const buf_t *push = request_leased_jobs (request, source.key);
+        good = (!push || s_add_leased_jobs (&target, push)) && s_move_schedule (&target, move, &schedules);
+        *reply = (reply_t) { .status = ZGRID_OK };
+    }
+    buf_clear (&schedules.source);
+    buf_clear (&schedules.target);
+    return good;
 }

@@ -116,6 +116,7 @@ struct connection {
     bool is_sentinel; // In sentinel mode: it did not come through gateway.endpoint, and reaches no data
     bool uses_sentinel; // It has sent SENTINEL, so it stays open when the master changes
     bool skips_kept; // CLIENT SKIP-KEPT
+    bool peeks;      // CLIENT NO-TOUCH
     bool adds_up; // READONLY or READWRITE was sent, or the client is at gateway.endpoint: see cluster_adds_up
     bool mute, skip; // CLIENT REPLY OFF; SKIP: no reply to the next command
     multi_t multi;

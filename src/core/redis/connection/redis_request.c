@@ -763,6 +763,14 @@ s_offer_to_yield (redis_request_t *request, grid_request_t *record, options_t *o
     order_make_barrier (request);
 }
 
+static option_set_t
+s_options_of_connection (const redis_connection_t *connection, op_t op)
+{
+    if (connection && connection->skips_kept && (op == OP_SCAN || op == OP_SIZE))
+        return OPT_skipkept;
+    return connection && connection->peeks && (op == OP_GET || op == OP_QUERY) ? OPT_peek : 0;
+}
+
 bool
 request_send_as_server (redis_request_t *request, const grid_request_t *record, redis_reply_fn *then,
                         uint64_t mark)
@@ -778,10 +786,10 @@ request_send_as_server (redis_request_t *request, const grid_request_t *record, 
         then (request, &reply, mark);
         return !request_is_done (request);
     }
-    if ((record->op == OP_SCAN || record->op == OP_SIZE) && request->connection
-        && request->connection->skips_kept) {
+    option_set_t chosen = s_options_of_connection (request->connection, record->op);
+    if (chosen) {
         options = record->options ? *record->options : (options_t) { 0 };
-        options.given |= OPT_skipkept;
+        options.given |= chosen;
         adapted = *record;
         adapted.options = &options;
         record = &adapted;
@@ -907,7 +915,8 @@ request_read_snapshot (redis_request_t *request, const bytes_t *keys, uint32_t c
     gateway_t *gateway = request->gateway;
     gateway_found_t passes[2][GATEWAY_READS_MAX];
     bytes_t map = request_map (request);
-    if (!gateway->context.port.read || count > GATEWAY_READS_MAX || order_unreadable_actors (gateway))
+    if (!gateway->context.port.read || count > GATEWAY_READS_MAX || request->connection->peeks
+        || order_unreadable_actors (gateway))
         return false;
     for (uint32_t at = 0; gateway->context.users && at < count; at++)
         if (acl_check_record (request->connection->user,
@@ -944,7 +953,7 @@ request_read (redis_request_t *request, bytes_t key, redis_reply_fn *then, uint6
     if (gateway->reads_count == GATEWAY_READS_MAX && !gateway->reading)
         request_flush_reads (gateway);
     if (!gateway->context.port.read || request->connection->writes || request->in_multi
-        || gateway->reads_count == GATEWAY_READS_MAX)
+        || request->connection->peeks || gateway->reads_count == GATEWAY_READS_MAX)
         return s_send_get (request, key, then, mark);
     gateway->reads[gateway->reads_count++] = (read_t) { request, key, then, mark };
     request->pending++;

@@ -267,5 +267,7 @@ bool
 request_will_run_again (const redis_request_t *request);
 struct read_set *
 request_own_keys (const redis_request_t *request);
+const buf_t *
+request_leased_jobs (const redis_request_t *request, bytes_t queue);
 
 #endif

@@ -154,3 +154,10 @@ request_default_ttl (const redis_request_t *request, uint32_t database)
 {
     return gateway_default_ttl (request->gateway, database);
 }
+
+const buf_t *
+request_leased_jobs (const redis_request_t *request, bytes_t queue)
+{
+    const gateway_port_t *port = &request->gateway->context.port;
+    return request_is_in_place (request) ? nullptr : port->leased_jobs (port->arg, queue);
+}

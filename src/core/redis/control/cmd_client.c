@@ -430,6 +430,10 @@ cmd_client_no_evict (redis_request_t *request)
 void
 cmd_client_no_touch (redis_request_t *request)
 {
+    if (word_is (request_arg (request, 2), "ON"))
+        request_connection (request)->peeks = true;
+    else if (word_is (request_arg (request, 2), "OFF"))
+        request_connection (request)->peeks = false;
     s_on_off (request);
 }
 

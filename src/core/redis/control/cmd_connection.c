@@ -245,7 +245,7 @@ cmd_reset (redis_request_t *request)
     multi_clear (&connection->multi);
     client_info_clear (&connection->info);
     connection->protocol = 2;
-    connection->skips_kept = false;
+    connection->skips_kept = connection->peeks = false;
     connection->mute = connection->skip = request->mute = false;
     redis_connection_forget_cluster (connection);
     redis_connection_forget_user (connection);

@@ -130,6 +130,8 @@ typedef struct {
     //  Only in a sandbox: the keys of a run that consists of this command alone, which may then release their
     //  nodes and pause (read_set_pause). Otherwise NULL.
     struct read_set *(*own_keys) (void *arg);
+    //  Only in a sandbox: read_key_t.leased of a key that the run has read.
+    const buf_t *(*leased_jobs) (void *arg, bytes_t queue);
     //  Only in a sandbox: see request_load_key and request_spend.
     bool (*load_key) (void *arg, bytes_t key);
     bool (*spend) (void *arg, int64_t work);

@@ -160,6 +160,15 @@ s_own_keys (void *arg)
     return self->caller.is_first && s_is_final (self) && !self->script->work ? self->script->keys : NULL;
 }
 
+//  For gateway_port_t.leased_jobs.
+static const buf_t *
+s_leased_jobs (void *arg, bytes_t queue)
+{
+    const rehearsal_t *self = arg;
+    const read_key_t *key = read_set_find (self->script->keys, self->caller.database, queue);
+    return key ? key->leased : nullptr;
+}
+
 //  For gateway_port_t.record_only.
 static bool
 s_record_only (void *arg, const grid_request_t *record, uint64_t cost)
@@ -203,6 +212,7 @@ rehearsal_new (const gateway_config_t *config)
                             .record_only = s_record_only,
                             .release_copies = s_release_copies,
                             .will_run_again = s_will_run_again,
+                            .leased_jobs = s_leased_jobs,
                             .own_keys = s_own_keys,
                             .load_key = s_load_for_command,
                             .spend = s_spend,

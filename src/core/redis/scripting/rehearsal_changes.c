@@ -59,7 +59,8 @@ s_repeat_move (rehearsal_t *self, const request_t *request)
         OP_GET, elsewhere ? given.into : request->map, request->value.bytes, true, value_nil (), &asked
     };
     options_t named = request_with_cause ((options_t) { 0 }, request->op);
-    const grid_request_t removal = { OP_DEL, request->map, request->key, true, value_nil (), &named };
+    options_t moved = request_with_cause ((options_t) { .given = OPT_whole }, request->op);
+    const grid_request_t removal = { OP_DEL, request->map, request->key, true, value_nil (), &moved };
     exec_value_t *changes = self->script->changes;
     reply_t reply;
     meta_t meta;
@@ -179,7 +180,7 @@ s_note_access (const rehearsal_t *self, const request_t *request, const reply_t 
     const char *why;
     if (!options_decode (request->options, &options, &why))
         return;
-    bool is_read = op == OP_GET || op == OP_TOUCH || op == OP_QUERY;
+    bool is_read = (op == OP_GET || op == OP_TOUCH || op == OP_QUERY) && !(options.given & OPT_peek);
     bool is_repeated = op_info (op)->writes && reply->status == ZGRID_OK && op != OP_COPY
                        && (op != OP_UPDATE || reply->version);
     if (is_repeated && op_has_trait (op, TRAIT_ENTRY))

@@ -16,11 +16,21 @@ read_set_find (const read_set_t *self, uint32_t database, bytes_t name)
 }
 
 static void
+s_forget_leased (read_key_t *key)
+{
+    if (key->leased)
+        buf_clear (key->leased);
+    mem_free (key->leased);
+    key->leased = nullptr;
+}
+
+static void
 s_clear_key (read_key_t *key)
 {
     buf_clear (&key->name);
     buf_clear (&key->value);
     node_cache_destroy (&key->nodes);
+    s_forget_leased (key);
 }
 
 //  A buffer normally starts with 256 bytes, which is too much for a million short keys.
@@ -234,7 +244,24 @@ read_key_store (read_key_t *key, bytes_t value, uint64_t version, uint64_t expir
     key->version = version;
     key->expires_at = expires_at;
     key->is_collection = false;
+    s_forget_leased (key);
     return key->known;
+}
+
+//  The leased jobs of a queue come first, under the number 0, which no node has. False: out of memory.
+static bool
+s_store_leased (read_key_t *key, mp_reader_t *nodes)
+{
+    mp_reader_t rest = *nodes;
+    uint64_t number;
+    bytes_t jobs;
+    if (mp_at_end (&rest) || !mp_uint (&rest, &number) || number || !mp_bytes (&rest, &jobs))
+        return true;
+    *nodes = rest;
+    key->leased = mem_alloc_zero (1, sizeof *key->leased);
+    if (key->leased)
+        s_copy_exactly (key->leased, jobs);
+    return key->known = key->leased && !key->leased->failed;
 }
 
 bool
@@ -247,6 +274,8 @@ read_key_store_nodes (read_key_t *key, bytes_t result, uint64_t version, uint64_
         || !read_key_store (key, head, version, expires_at))
         return false;
     key->is_collection = true;
+    if (head_is_queue (head) && !s_store_leased (key, &reader))
+        return false;
     if (!head_may_have_nodes (head))
         return true;
     if (!key->nodes)

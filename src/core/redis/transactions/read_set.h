@@ -16,6 +16,7 @@ typedef enum { KEY_NOT_ACCESSED, KEY_ACCESSED, KEY_WRITTEN } key_access_t;
 
 typedef struct {
     buf_t name, value; // An integer is stored as text
+    buf_t *leased;     // Of a queue, as in leased_jobs_export (leased_jobs.h); NULL: it has no leased jobs
     uint32_t database;
     uint32_t expected_size;   // Of its next read; 0: unknown
     uint64_t version;         // 0: the key does not exist

@@ -77,6 +77,8 @@ lease_decode (bytes_t value, job_lease_t *lease)
     lease->is_batch = !has_reason && lease->command & LEASE_IS_BATCH;
     lease->command &= LEASE_IS_BATCH - 1;
     lease->is_queue = !lease_has_score (lease->command) && lease->score > 0;
+    if (lease->is_queue && lease->score > 1 && lease->score < (double) INT64_MAX)
+        lease->expires_at = (uint64_t) lease->score;
     lease->queue = bytes_of (value.data, size);
     lease->element = bytes_after (value, size);
     return lease_is_pop (lease->command);
@@ -186,7 +188,8 @@ lease_encode_head (const job_lease_t *lease, buf_t *out)
                      | (lease->reason.size ? LEASE_HAS_REASON : 0);
     buf_reset (out);
     buf_add (out, &(uint8_t) { (uint8_t) (lease->command | flags) }, 1);
-    buf_add (out, lease->is_queue ? &(double) { 1 } : &lease->score, sizeof lease->score);
+    double score = !lease->is_queue ? lease->score : lease->expires_at ? (double) lease->expires_at : 1;
+    buf_add (out, &score, sizeof score);
     if (has_attempts) {
         buf_add (out, &lease->tag, sizeof lease->tag);
         buf_add (out, &lease->max_attempts, sizeof lease->max_attempts);

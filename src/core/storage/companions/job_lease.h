@@ -4,7 +4,8 @@
 //      key   = the hash tag of the queue's slot, receipt u64
 //      value = the command that popped it u8, score f64, key size u32, the queue's key, element
 //
-//  An element of a list has no score, so there the field is 1 if the list is a queue, and otherwise 0.
+//  An element of a list has no score, so there the field is 1 if the list is a queue, and otherwise 0. If
+//  the queue has a TTL, it is the queue's expiry time instead, as Unix time in milliseconds.
 //  If bit 7 of the command is set, the job's tag u64 (data/collections/job_list.h) and its most attempts u16
 //  follow the score. They are left out for a first attempt without a limit.
 //  If bit 6 is set, the lease is a batch: in place of the element it has several in MessagePack, in the order
@@ -26,6 +27,7 @@ typedef struct {
     bool is_batch;
     uint16_t max_attempts; // 0: no limit
     double score;
+    uint64_t expires_at; // When the job expires with its queue, as Unix time in milliseconds; 0: never
     uint64_t tag; // What the job had in its list, so 0 on the first attempt
     bytes_t queue, element;
     bytes_t reason; // Why the job became a dead letter; otherwise empty
@@ -37,6 +39,12 @@ typedef struct {
     companion_name_t map;
     uint8_t key[LEASE_KEY_SIZE];
 } lease_address_t;
+
+static inline bool
+lease_job_has_expired (const job_lease_t *lease, uint64_t wall)
+{
+    return lease->expires_at && lease->expires_at <= wall;
+}
 
 //  True for the commands that TAKE accepts.
 bool

@@ -169,7 +169,8 @@ s_op_get (s_run_t *run)
 {
     if (!run->alive)
         return s_absent (run);
-    entry_touch (run->place.entry, ap_access_stamp (run->ap, run->call->moment.now));
+    if (!(run->call->options->given & OPT_peek))
+        entry_touch (run->place.entry, ap_access_stamp (run->ap, run->call->moment.now));
     meta_t meta = { .given = META_ttl, .ttl = s_ttl (run) };
     bool with_ttl = run->call->options->given & OPT_withttl;
     wire_reply (run->call->out, run->call->request->id, ZGRID_OK, value_bytes (run->record.value),

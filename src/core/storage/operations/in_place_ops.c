@@ -1,6 +1,7 @@
 //  in_place_ops: the operations of a run (in_place.h). A collection that has been changed stays open, so that
 //  its nodes are copied and logged once for the whole run.
 //  SPDX-License-Identifier: MPL-2.0
+#include "protocol/queue_keys.h"
 #include "storage/limits/storage_maps.h"
 #include "storage/gate/tickets.h"
 #include "storage/writes/entry_ttl.h"
@@ -260,7 +261,8 @@ s_should_keep_open (const op_context_t *call, const collection_op_t *op)
 {
     return s_may_stay_open (op) && op->stored.is_collection && op->key.size <= IN_PLACE_DRAFT_KEY
            && !call->storage->feeding && !op->effects && !s_is_awaited (call)
-           && (op->pages->first || op->command->type != COLLECTION_HASH);
+           && (op->pages->first || op->command->type != COLLECTION_HASH)
+           && queue_key_of_schedule (op->key).size == op->key.size; // Writes to its queue change it too
 }
 
 //  Turns the spare draft into an open one. The least recently used one may have to become the new spare.

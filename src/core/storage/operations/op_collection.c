@@ -11,6 +11,7 @@
 #include "storage/gate/gate.h"
 #include "storage/limits/request_limits.h"
 #include "storage/limits/storage_maps.h"
+#include "storage/queues/hidden_jobs.h"
 #include "storage/queues/job_schedule.h"
 #include "storage/queues/op_wait.h"
 #include "storage/queues/queue_mark.h"
@@ -129,7 +130,8 @@ s_count_read (op_context_t *call)
 {
     if (call->place.entry) {
         CALL_COUNT (call, get_hits);
-        store_touch (call->store, call->place.entry, storage_access_clock (call->storage));
+        if (!(call->options.given & OPT_peek))
+            store_touch (call->store, call->place.entry, storage_access_clock (call->storage));
     } else
         call_count_miss (call);
 }
@@ -176,10 +178,12 @@ s_make_room (op_context_t *call, collection_op_t *op)
 }
 
 //  Stores the command's change and the TTL of its options. The TTL applies even if no element has changed.
+//  A schedule gets its queue's deadline through `inherited`, which is otherwise NULL.
 static bool
-s_store (op_context_t *call, const collection_op_t *op, uint64_t *version_p)
+s_store (op_context_t *call, const collection_op_t *op, const uint64_t *inherited, uint64_t *version_p)
 {
     uint64_t deadline = queue_mark_apply (call, op, call->options.given & OPT_queue);
+    deadline = inherited ? *inherited : deadline;
     bool is_past;
     if (!call_deadline (call, deadline, &deadline, &is_past))
         return false;
@@ -219,7 +223,7 @@ s_update_string (op_context_t *call, collection_op_t op)
         store_touch (call->store, call->place.entry, storage_access_clock (call->storage));
     if (call_run_command (call, &op) && s_make_room (call, &op)
         && (patch.size || patch.failed ? s_store_patch (call, &patch, &version)
-                                       : s_store (call, &op, &version)))
+                                       : s_store (call, &op, nullptr, &version)))
         s_answer (call, &op, version);
     call->command = 0;
     buf_clear (&patch);
@@ -252,6 +256,8 @@ op_update (op_context_t *call)
         return;
     }
     call->command = (uint8_t) (LOG_CAUSE_COLLECTION + (op.command - collection_commands));
+    bool inherits = options_delay (&call->options) && entry_is_list (call->place.entry);
+    const uint64_t deadline = inherits ? hidden_jobs_deadline (call) : 0;
     bool has_run = (!options_delay (&call->options) || s_turn_to_schedule (call, &op, &schedule))
                    && call_run_command (call, &op);
     call->keeps_result = call->keeps_result || (has_run && op.command->access & ACCESS_REVEALS);
@@ -259,7 +265,7 @@ op_update (op_context_t *call)
         if (op.created_consumer)
             call->command = LOG_CAUSE_COLLECTION + COLLECTION_XGROUP_CREATECONSUMER;
         call->is_quiet = op.is_mere_attempt; // Otherwise each idle consumer would wake all the others
-        if (s_store (call, &op, &version))
+        if (s_store (call, &op, inherits ? &deadline : nullptr, &version))
             s_answer (call, &op, version);
         call->is_quiet = false;
     }
@@ -379,8 +385,12 @@ call_export_collection (op_context_t *call, const meta_t *meta)
     op.omits_elements = op.pages->source.is_rehearsal = true;
     s_trace_wanted (call, &op);
     buf_reset (tree);
-    wire_add_array (tree, 1 + 2 * trace.count);
+    leased_jobs_t leased = head_is_queue (head) ? leased_jobs_find (call, call->request)
+                                                : (leased_jobs_t) { 0 };
+    wire_add_array (tree, 1 + 2 * (trace.count + (leased.count > 0)));
     wire_add_bytes (tree, head);
+    leased_jobs_export (&leased, trace.page_bytes, tree);
+    leased_jobs_clear (&leased);
     buf_add (tree, trace.nodes.data, trace.nodes.size);
     if (tree->failed || trace.nodes.failed)
         call_refuse_no_memory (call);

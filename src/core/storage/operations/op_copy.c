@@ -7,6 +7,8 @@
 #include "storage/commit/intents.h"
 #include "storage/commit/write_set.h"
 #include "storage/gate/gate.h"
+#include "storage/queues/hidden_jobs.h"
+#include "storage/queues/job_schedule.h"
 #include "protocol/slot.h"
 #include "operations.h"
 
@@ -90,7 +92,7 @@ s_write (op_context_t *call, collection_type_t type, bool packs, uint64_t deadli
     return call_put (call, &(call_value_t) { value, .type = type }, deadline, version_p);
 }
 
-//  Stores what s_read has copied under the new key. *version_p: of both changes.
+//  Stores what s_read has copied under the new key. *version_p: of all changes.
 static bool
 s_copy (op_context_t *call, const request_t *source, const request_t *renamed, bool packs,
         uint64_t *version_p)
@@ -110,12 +112,59 @@ s_copy (op_context_t *call, const request_t *source, const request_t *renamed, b
             return false;
         call_turn_to (call, renamed);
     }
-    if (!s_write (call, type, packs, deadline, version_p))
-        return false;
-    if (source->op == OP_COPY)
-        return true;
+    return s_write (call, type, packs, deadline, version_p);
+}
+
+static bool
+s_remove_source (op_context_t *call, const request_t *source, bool packs)
+{
     call_turn_to (call, source);
-    return packs ? call_remove (call, NULL) : call_erase (call, NULL, NULL);
+    return source->op == OP_COPY || (packs ? call_remove (call, NULL) : call_erase (call, NULL, NULL));
+}
+
+static bool
+s_move_schedule (op_context_t *call, request_t source, request_t renamed)
+{
+    buf_t from = BUF_INIT, to = BUF_INIT;
+    uint64_t version;
+    const request_t *queue = call->request;
+    bool good = queue_key_with (source.key, QUEUE_SCHEDULE, &from)
+                && queue_key_with (renamed.key, QUEUE_SCHEDULE, &to) && !from.failed && !to.failed;
+    source.key = buf_bytes (&from);
+    renamed.key = buf_bytes (&to);
+    if (good) {
+        call_turn_to (call, &source);
+        bool packs = s_needs_packing (call, &renamed);
+        good = s_read (call, packs) && s_copy (call, &source, &renamed, packs, &version)
+               && s_remove_source (call, &source, packs);
+    } else
+        call_refuse_no_memory (call);
+    call_turn_to (call, queue);
+    buf_clear (&from);
+    buf_clear (&to);
+    return good;
+}
+
+//  Within EXEC, a failure is not rolled back, so nothing leaves the source before it is at the destination.
+static bool
+s_move (op_context_t *call, const request_t *source, const request_t *renamed, bool packs,
+        uint64_t *version_p)
+{
+    call_turn_to (call, source);
+    bool is_queue = entry_is_queue (call->place.entry);
+    bool moves_jobs = is_queue && !(call->options.given & OPT_whole);
+    bool has_schedule = moves_jobs && hidden_jobs_has_schedule (call, source);
+    request_t schedule;
+    if (has_schedule && !job_schedule_request (call, renamed, &schedule))
+        return false;
+    bool is_own_schedule = bytes_equal (queue_key_of_schedule (source->key), renamed->key)
+                           && bytes_equal (source->map, renamed->map);
+    return s_copy (call, source, renamed, packs, version_p)
+           && (is_own_schedule ? leased_jobs_discard (call, renamed) : hidden_jobs_discard (call, renamed))
+           && (!moves_jobs || leased_jobs_copy (call, source, renamed))
+           && (!has_schedule || s_move_schedule (call, *source, *renamed))
+           && s_remove_source (call, source, packs)
+           && (!is_queue || source->op == OP_COPY || leased_jobs_discard (call, source));
 }
 
 void
@@ -137,7 +186,7 @@ op_copy (op_context_t *call)
     bool same = bytes_equal (source.map, renamed.map) && bytes_equal (source.key, renamed.key);
     bool within = call->grouped; // EXEC has reserved the space
     bool packs = !same && s_needs_packing (call, &renamed);
-    if (packs && call->options.given & OPT_nodes && !s_is_small (call)) {
+    if (packs && call->options.given & OPT_nodes && !s_is_small (call) && !leased_jobs_may_exist (call)) {
         call_refuse (call, ZGRID_TOOBIG, "the collection has to be copied in pieces");
         return;
     }
@@ -153,7 +202,7 @@ op_copy (op_context_t *call)
             write_set_begin (call);
             call_lock_readers (call);
         }
-        if (s_copy (call, &source, &renamed, packs, &version))
+        if (s_move (call, &source, &renamed, packs, &version))
             call_answer (call, ZGRID_OK, value_nil (), version);
         if (!within) {
             write_set_end (call);

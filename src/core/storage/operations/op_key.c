@@ -7,6 +7,7 @@
 #include "storage/writes/string_write.h"
 #include "storage/limits/request_limits.h"
 #include "storage/limits/storage_maps.h"
+#include "storage/queues/hidden_jobs.h"
 #include "storage/queues/queue_mark.h"
 #include "storage/maps/cache_exemption.h"
 #include "storage/writes/entry_ttl.h"
@@ -119,6 +120,8 @@ call_dispatch (op_context_t *call, op_fn *handler)
     if (!call->place.entry || (!s_needs_string (call) && s_has_wanted_type (call))) {
         if (s_would_detach_rows (call))
             call_refuse_for (call, REFUSAL_OWNED_TABLE);
+        else if (hidden_jobs_are_affected (call))
+            hidden_jobs_follow (call, handler);
         else
             handler (call);
         return;

@@ -9,6 +9,8 @@
 #include "storage/commit/replica_lock.h"
 #include "storage/maps/kept_count.h"
 #include "storage/requests/lapse_log.h"
+#include "storage/companions/job_lease.h"
+#include "protocol/queue_keys.h"
 #include "scan_page.h"
 #include "monitoring/statistics/stats.h"
 #include "storage/commit/intents.h"
@@ -31,6 +33,18 @@ s_read (void *arg, const entry_t *entry, bytes_t *key, bytes_t *value)
     return !entry_expired (entry, call->moment.now)
            && (call->stale
                || !entry_is_idle (call->storage, call->map, share->partition, entry, call->moment.now));
+}
+
+static bool
+s_read_lease (void *arg, const entry_t *entry, bytes_t *key, bytes_t *value)
+{
+    const s_share_t *share = arg;
+    job_lease_t lease;
+    if (entry_key (entry).size != LEASE_KEY_SIZE || !lease_decode (entry_value (entry), &lease))
+        return false;
+    *key = lease.queue;
+    *value = bytes_str ("");
+    return lease.is_queue && !lease_job_has_expired (&lease, share->call->moment.wall);
 }
 
 //  Reads the options of a page. False: invalid, and replied.
@@ -78,17 +92,31 @@ s_find (void *arg, uint32_t partition)
     return store ? &store->index : NULL;
 }
 
+static index_t *
+s_find_leases (void *arg, uint32_t partition)
+{
+    const op_context_t *call = ((s_share_t *) arg)->call;
+    storage_t *self = call->storage;
+    store_t *store = companion_store (self, &self->partitions[partition / self->config.actors],
+                                      call->request->map);
+    return store && store->expiring ? &store->index : nullptr;
+}
+
 static void
 s_scan (op_context_t *call)
 {
     const storage_config_t *config = &call->storage->config;
-    scan_span_t span = { config->index, config->actors, config->partitions, s_find };
+    bool of_leases = call->options.given & OPT_type && bytes_is (call->options.type, QUEUE_SCAN_TYPE);
+    scan_span_t span = { config->index, config->actors, config->partitions,
+                         of_leases ? s_find_leases : s_find };
+    if (of_leases)
+        call->options.given &= ~OPT_type;
     s_share_t share = { .call = call };
     scan_page_t page;
     uint64_t cursor;
     if (!s_begin_page (call, &page))
         return;
-    page.read = s_read;
+    page.read = of_leases ? s_read_lease : s_read;
     page.arg = &share;
     if (scan_page_walk (&page, &span, &cursor))
         s_reply_page (call, &page, cursor);

@@ -66,6 +66,8 @@ s_has_type (const scan_page_t *self, const entry_t *entry)
     const options_t *options = self->filter.options;
     if (!(options->given & OPT_type))
         return true;
+    if (bytes_is (options->type, "queue"))
+        return self->storage && entry_is_collection (entry) && head_is_queue (entry_value (entry));
     collection_type_t type = self->storage ? storage_entry_type (self->storage, entry) : COLLECTION_NONE;
     return bytes_is (options->type, collection_type_name (type));
 }

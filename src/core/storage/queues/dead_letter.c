@@ -127,7 +127,7 @@ s_requeue (op_context_t *call, const request_t *dead, const request_t *queue)
     collection_op_t pop = { .command = &job_commands[JOB_POP_DEAD], .args = &argument, .count = 1 };
     buf_t *tree = &call->storage->scratch;
     uint32_t before = s_length (call);
-    if (before && range.count && !job_move (call, dead, queue, &pop, JOB_PUSH_DEAD))
+    if (before && range.count && !job_move (call, dead, queue, &pop, JOB_PUSH_DEAD, 0))
         return;
     call_turn_to (call, dead);
     buf_reset (tree);

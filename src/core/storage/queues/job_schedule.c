@@ -32,7 +32,7 @@ job_schedule_request (op_context_t *call, const request_t *queue, request_t *sch
     if (queue_key_of_schedule (queue->key).size != queue->key.size) // The two would not share a lock
         return call_malformed (call, "a queue whose name ends with " QUEUE_SCHEDULE " cannot have delays");
     return job_related_request (call, queue, QUEUE_SCHEDULE, schedule)
-           && (call->options.delay <= WIRE_TTL_MAX
+           && (options_delay (&call->options) <= WIRE_TTL_MAX
                || call_refuse (call, ZGRID_TOOBIG, "the delay is longer than 100 years"));
 }
 
@@ -62,26 +62,29 @@ job_schedule_close (storage_t *storage)
 }
 
 static bool
-s_change (op_context_t *call, const request_t *list, collection_op_t *op, collection_command_id_t event)
+s_change (op_context_t *call, const request_t *list, collection_op_t *op, collection_command_id_t event,
+          uint64_t deadline)
 {
     uint64_t version;
     call_turn_to (call, list);
     call->command = (uint8_t) (LOG_CAUSE_COLLECTION + event);
-    return call_run_command (call, op)
-           && call_commit_command (call, op, queue_mark_apply (call, op, true), &version);
+    if (!call_run_command (call, op))
+        return false;
+    uint64_t kept = queue_mark_apply (call, op, true);
+    return call_commit_command (call, op, call->place.entry ? kept : deadline, &version);
 }
 
 bool
 job_move (op_context_t *call, const request_t *source, const request_t *queue, collection_op_t *pop,
-          job_command_id_t push)
+          job_command_id_t push, uint64_t deadline)
 {
-    if (!s_change (call, source, pop, COLLECTION_LPOP))
+    if (!s_change (call, source, pop, COLLECTION_LPOP, 0))
         return false;
     buf_t popped = *pop->reply; // The next command would overwrite it
     bytes_t jobs = buf_bytes (&popped);
     *pop->reply = (buf_t) BUF_INIT;
     collection_op_t op = { .command = &job_commands[push], .args = &jobs, .count = 1 };
-    bool is_moved = s_change (call, queue, &op, COLLECTION_RPUSH);
+    bool is_moved = s_change (call, queue, &op, COLLECTION_RPUSH, deadline);
     buf_clear (&popped);
     return is_moved;
 }

@@ -35,9 +35,9 @@ job_schedule_close (storage_t *storage);
 
 //  Moves jobs from a queue's schedule or dead letters to the back of the queue.
 //  Runs `pop` on the source, and `push` on the queue with the pop's reply as its argument. The call must have
-//  a write set. Returns false after replying with an error.
+//  a write set. If the queue has to be created, it gets `deadline`.
 bool
 job_move (op_context_t *call, const request_t *source, const request_t *queue, collection_op_t *pop,
-          job_command_id_t push);
+          job_command_id_t push, uint64_t deadline);
 
 #endif

@@ -1,14 +1,17 @@
-//  op_jobs: the operation JOBS, which counts the jobs of a queue and can list its dead letters.
+//  op_jobs: the operation JOBS, which counts a queue's jobs, and can list its dead letters or leased jobs.
 //  SPDX-License-Identifier: MPL-2.0
 #include "storage/writes/collection_call.h"
 #include "data/collections/job_list.h"
+#include "storage/companions/companions.h"
 #include "dead_letter.h"
+#include "hidden_jobs.h"
 #include "job_schedule.h"
+#include "queue_tracker.h"
 #include "queues_impl.h"
 
 typedef struct {
     bytes_t queue;
-    uint64_t count;
+    uint64_t count, wall;
 } lease_count_t;
 
 static void
@@ -18,7 +21,7 @@ s_count_lease (void *arg, slot_t *slot, entry_t *entry)
     job_lease_t lease;
     (void) slot;
     if (entry_key (entry).size == LEASE_KEY_SIZE && lease_decode (entry_value (entry), &lease)
-        && bytes_equal (lease.queue, leases->queue))
+        && bytes_equal (lease.queue, leases->queue) && !lease_job_has_expired (&lease, leases->wall))
         leases->count += lease_count (lease);
 }
 
@@ -28,8 +31,8 @@ static uint64_t
 s_count_leases (op_context_t *call)
 {
     store_t *store = companion_store (call->storage, call->partition, call->request->map);
-    lease_count_t leases = { call->request->key, 0 };
-    if (store && store->expiring)
+    lease_count_t leases = { call->request->key, 0, call->moment.wall };
+    if (queue_tracker_may_have_leases (call->storage, store, call->place.hash))
         store_each_expiring (store, s_count_lease, &leases);
     return leases.count;
 }
@@ -65,6 +68,44 @@ s_count_due (op_context_t *call)
     return op.status == ZGRID_OK && mp_uint (&result, &count) ? count : 0;
 }
 
+static constexpr uint32_t S_SNAPSHOT_FIELDS = 5;
+
+//  Lets QUERY read the list at the call's place as it is now, and adds its version, or 0 if there is none.
+static void
+s_keep_list (op_context_t *call, bool exists, const char *name, buf_t *tree)
+{
+    past_versions_t *kept = &call->storage->companions->past_versions;
+    const past_address_t address = { call->partition->id, call->request->map, call->request->key,
+                                     exists ? entry_version (call->place.entry) : 0 };
+    kept->limit = call->storage->histories.limit;
+    if (exists && !past_versions_keep (kept, &address, entry_value (call->place.entry), call->moment.now))
+        tree->failed = true;
+    wire_add_named_uint (tree, name, address.version);
+}
+
+//  Jobs move between the list, the schedule and their leases, so an export needs all three from one moment.
+static void
+s_add_snapshot (op_context_t *call, buf_t *tree)
+{
+    const request_t *queue = call->request;
+    request_t schedule = *queue;
+    leased_jobs_t leased = leased_jobs_find (call, queue);
+    bool has_list = s_length (call), fits = leased.bytes <= call->storage->config.value_max;
+    uint64_t expires_at = hidden_jobs_wall_time (call, has_list ? entry_deadline (call->place.entry) : 0);
+    expires_at = has_list ? expires_at : leased.expires_at;
+    wire_add_named_uint (tree, "ttl_ms", expires_at ? expires_at - call->moment.wall : 0);
+    wire_add_named_uint (tree, "omitted", fits ? 0 : leased.count);
+    wire_add_text (tree, "leased_jobs");
+    wire_add_array (tree, fits ? leased.count : 0);
+    for (uint32_t at = 0; fits && at < leased.count; at++)
+        wire_add_bytes (tree, leased_jobs_get (&leased, at));
+    tree->failed |= leased.jobs.failed;
+    leased_jobs_clear (&leased);
+    s_keep_list (call, has_list, "version", tree);
+    s_keep_list (call, s_related_length (call, queue, QUEUE_SCHEDULE, &schedule), "schedule_version", tree);
+    call_turn_to (call, queue);
+}
+
 void
 op_jobs (op_context_t *call)
 {
@@ -90,7 +131,8 @@ op_jobs (op_context_t *call)
         return;
     buf_t *tree = &call->storage->scratch;
     buf_reset (tree);
-    wire_add_map (tree, sizeof counts / sizeof counts[0] + lists);
+    bool has_snapshot = call->options.given & OPT_asof;
+    wire_add_map (tree, sizeof counts / sizeof counts[0] + lists + (has_snapshot ? S_SNAPSHOT_FIELDS : 0));
     for (size_t at = 0; at < sizeof counts / sizeof counts[0]; at++) {
         wire_add_text (tree, counts[at].name);
         wire_add_uint (tree, counts[at].count);
@@ -99,6 +141,8 @@ op_jobs (op_context_t *call)
         wire_add_text (tree, "dead_letters");
         buf_add (tree, letters.data, letters.size);
     }
+    if (has_snapshot)
+        s_add_snapshot (call, tree);
     call->saw = call->partition->sequence;
     call_answer_tree (call, tree);
     buf_trim (tree, 1u << 20);

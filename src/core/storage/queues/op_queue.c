@@ -11,9 +11,11 @@
 #include "storage/gate/gate.h"
 #include "storage/commit/write_set.h"
 #include "dead_letter.h"
+#include "hidden_jobs.h"
 #include "job_schedule.h"
 #include "op_wait.h"
 #include "queue_mark.h"
+#include "queues_impl.h"
 
 #define S_LEASE_MS 30000
 #define S_RETURN_BYTES 8192 // What returning one element of a batch may add to the log, besides the element
@@ -103,12 +105,17 @@ s_promote (op_context_t *call)
     request_t schedule;
     if (job_schedule_wait (call->storage, call->partition, queue->map, queue->key, call->moment.wall))
         return true;
-    if (!job_related_request (call, queue, QUEUE_SCHEDULE, &schedule))
+    if (!job_related_request (call, queue, QUEUE_SCHEDULE, &schedule) || !gate_turn_to (call, &schedule))
         return false;
+    if (!call->place.entry) { // It has just expired
+        call_turn_to (call, queue);
+        return true;
+    }
+    uint64_t deadline = hidden_jobs_deadline (call);
     call->frees = true;
     write_set_begin (call);
     (void) job_move (call, &schedule, queue, &(collection_op_t) { .command = &job_commands[JOB_POP_DUE] },
-                     JOB_PUSH_DUE);
+                     JOB_PUSH_DUE, deadline);
     write_set_end (call);
     call_close (call);
     call->grouped = false;
@@ -176,6 +183,8 @@ op_take (op_context_t *call)
         || !dead_letter_read_reason (call, &lease, reason) || !s_pop (call, &op, &lease))
         return;
     lease.is_queue = is_native || entry_is_queue (call->place.entry);
+    uint64_t expiry = lease.is_queue ? hidden_jobs_deadline (call) : 0;
+    lease.expires_at = hidden_jobs_wall_time (call, expiry);
     if (op.changed && s_read_popped (&op, &lease)) {
         s_take (call, &op, &lease, deadline);
         write_set_end (call);
@@ -192,9 +201,17 @@ typedef struct {
     request_t list;
     collection_op_t op;
     collection_command_id_t event;
-    bytes_t job[2];  // The arguments of `op` for a list: the element and its reason
-    bytes_t failure; // Why this attempt has failed
+    bytes_t job[2];     // The arguments of `op` for a list: the element and its reason
+    bytes_t failure;    // Why this attempt has failed
+    uint64_t deadline;  // For a list that has to be created
+    bool sets_deadline; // An existing list gets it too
 } job_return_t;
+
+static uint64_t
+s_deadline_of_job (const op_context_t *call, const job_lease_t *lease)
+{
+    return lease->expires_at ? call->moment.now + (lease->expires_at - call->moment.wall) : 0;
+}
 
 //  If another type occupies the dead-letter key, the job goes to the back of its queue. It is then neither
 //  lost nor in the way.
@@ -207,6 +224,7 @@ s_plan_dead_letter (op_context_t *call, const request_t *queue, job_return_t *pl
     if (!gate_turn_to (call, &plan->list))
         return false;
     plan->op.command = &job_commands[JOB_BURY];
+    plan->deadline = 0;
     plan->event = COLLECTION_RPUSH;
     if (!call_may_hold_jobs (call))
         plan->list = *queue;
@@ -223,8 +241,23 @@ s_plan_delay (op_context_t *call, const request_t *queue, job_return_t *plan)
     plan->event = COLLECTION_RPUSH;
     call_turn_to (call, queue);
     op_wait_reschedule (call);
-    return job_schedule_request (call, queue, &plan->list) && gate_turn_to (call, &plan->list)
-           && (call_may_hold_jobs (call) || call_refuse (call, ZGRID_WRONGTYPE, COLLECTION_WRONG_TYPE));
+    if (entry_is_list (call->place.entry))
+        plan->deadline = hidden_jobs_deadline (call);
+    if (!job_schedule_request (call, queue, &plan->list) || !gate_turn_to (call, &plan->list))
+        return false;
+    //  No job may expire earlier because another one has joined it.
+    uint64_t present = call->place.entry ? entry_deadline (call->place.entry) : 0;
+    plan->sets_deadline = present && (!plan->deadline || plan->deadline > present);
+    return call_may_hold_jobs (call) || call_refuse (call, ZGRID_WRONGTYPE, COLLECTION_WRONG_TYPE);
+}
+
+//  A write such as SADD finds the key free while all jobs are leased, without meaning to replace the queue.
+static bool
+s_is_displaced (op_context_t *call, const request_t *queue)
+{
+    call_turn_to (call, queue);
+    return !call_may_hold_jobs (call)
+           && queue_key_with (queue->key, QUEUE_DEAD, &call->storage->queues->related_key);
 }
 
 //  `taken` is the version of the TAKE. Returns false after replying.
@@ -239,13 +272,14 @@ s_plan_return (op_context_t *call, const request_t *queue, const job_lease_t *le
     if (lease->is_queue)
         plan->op.tag = job_tag (attempts, job_order (lease->tag) ? lease->tag : job_order_of_version (taken));
     plan->op.version = call->partition->sequence + 1;
-    if (counts && lease->max_attempts && attempts >= lease->max_attempts)
+    if ((counts && lease->max_attempts && attempts >= lease->max_attempts)
+        || (lease->is_queue && s_is_displaced (call, queue)))
         return s_plan_dead_letter (call, queue, plan);
     return !options_delay (&call->options) || s_plan_delay (call, queue, plan);
 }
 
-//  The element is dropped if the key now holds another type, because then someone has deliberately replaced
-//  the queue. Returns false after replying.
+//  An element that a blocking pop has taken is dropped if the key now holds another type. Returns false after
+//  replying.
 static bool
 s_put_back (op_context_t *call, job_return_t *plan, bool is_queue)
 {
@@ -258,7 +292,10 @@ s_put_back (op_context_t *call, job_return_t *plan, bool is_queue)
     if (op->status != ZGRID_OK)
         return call_refuse_command (call, op);
     call->command = (uint8_t) (LOG_CAUSE_COLLECTION + plan->event);
-    return call_commit_command (call, op, queue_mark_apply (call, op, is_queue), &version);
+    uint64_t deadline = queue_mark_apply (call, op, is_queue);
+    if (plan->sets_deadline || (plan->deadline && !call->place.entry))
+        deadline = plan->deadline;
+    return call_commit_command (call, op, deadline, &version);
 }
 
 //  The last element is pushed first, which restores their order. Returns false after replying.
@@ -281,7 +318,8 @@ s_put_back_batch (op_context_t *call, const request_t *queue, job_lease_t batch)
     collection_command_id_t push = batch.command == COLLECTION_LPOP ? COLLECTION_LPUSH : COLLECTION_RPUSH;
     job_return_t plan = { *queue,
                           { .args = args, .count = words },
-                          .event = has_score ? COLLECTION_ZADD : push };
+                          .event = has_score ? COLLECTION_ZADD : push,
+                          .deadline = s_deadline_of_job (call, &batch) };
     plan.op.command = &collection_commands[plan.event];
     bool is_back = s_put_back (call, &plan, batch.is_queue);
     call->request = queue;
@@ -311,7 +349,8 @@ s_release (op_context_t *call, const request_t *queue, const lease_address_t *ad
                           .op = { .args = plan.job, .count = 2 },
                           .event = COLLECTION_ZADD,
                           .job = { lease->element, lease->reason },
-                          .failure = reason.size ? reason : dead_letter_default_reason (call) };
+                          .failure = reason.size ? reason : dead_letter_default_reason (call),
+                          .deadline = s_deadline_of_job (call, lease) };
     uint64_t version;
     if (lease_has_score (lease->command))
         plan.op = (collection_op_t) { .command = &collection_commands[COLLECTION_ZADD],
@@ -371,7 +410,7 @@ op_ack (op_context_t *call)
         call_answer (call, ZGRID_NOTFOUND, value_nil (), 0);
     else if (options_delay (&call->options) && (lease_has_score (lease.command) || lease.is_batch))
         call_malformed (call, "only a job from a list can be delayed");
-    else if (releases)
+    else if (releases && !lease_job_has_expired (&lease, call->moment.wall))
         s_release (call, asked, &address, &lease, reason);
     else if (extends)
         s_extend (call, asked, &address, &lease, deadline);

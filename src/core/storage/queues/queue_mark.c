@@ -105,6 +105,13 @@ s_has_explicit_ttl (const op_context_t *call)
 }
 
 uint64_t
+queue_mark_deadline (const op_context_t *call)
+{
+    const entry_t *entry = call->place.entry;
+    return entry_is_queue (entry) || s_has_explicit_ttl (call) ? entry_deadline (entry) : 0;
+}
+
+uint64_t
 queue_mark_apply (op_context_t *call, const collection_op_t *op, bool marks)
 {
     const entry_t *entry = call->place.entry;
@@ -123,7 +130,7 @@ queue_mark_apply (op_context_t *call, const collection_op_t *op, bool marks)
     bool was_queue = entry_is_queue (entry);
     s_add_flag (pages, HEAD_QUEUE);
     s_sample_job_size (pages, was_queue ? collection_count (entry_value (entry)) : 0);
-    return was_queue || s_has_explicit_ttl (call) ? deadline : 0;
+    return queue_mark_deadline (call);
 }
 
 bool

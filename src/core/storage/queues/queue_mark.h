@@ -14,6 +14,10 @@
 uint64_t
 queue_mark_apply (op_context_t *call, const collection_op_t *op, bool marks);
 
+//  The deadline that the list at the call's place keeps as a queue, or 0.
+uint64_t
+queue_mark_deadline (const op_context_t *call);
+
 //  Makes the placeholder of `queue` outlast a lease that ends at `deadline`. The call's changes must be
 //  grouped, and it must turn to its next record afterward. Returns false after replying with an error.
 bool

@@ -165,6 +165,8 @@ s_note_head (void *arg, store_t *store, uint64_t hash, const entry_t *entry, boo
         && !(exists && type == COLLECTION_STREAM && head.data[HEAD_FLAGS] & HEAD_GROUPS))
         return;
     s_name_t name = { map_name (map), key, hash ^ hash_mix (map->hash), store->partition };
+    if (type == COLLECTION_LIST && queue_key_of_schedule (key).size < key.size)
+        storage->queues->tracker->has_seen_schedules = true;
     if (type == COLLECTION_LIST)
         s_note_list (storage, &name, head_is_queue (head), exists ? collection_count (head) : 0);
     else if (!s_find (storage->queues->tracker, &name))
@@ -212,6 +214,7 @@ s_note_hidden (void *arg, store_t *store, const entry_t *entry, bool exists)
     uint64_t leased = s_change_lease_count (&store->counters, hash, lease_count (lease), exists);
     if (!exists)
         return;
+    storage->queues->tracker->has_seen_leases |= lease.is_queue;
     bytes_t map = companion_owner (map_name (store->map));
     s_name_t name = { map, lease.queue, hash ^ hash_mix (hash_key (&storage->secret, map)),
                       store->partition };
@@ -230,6 +233,13 @@ queue_tracker_leased (storage_t *storage, const tracked_queue_t *queue)
                                                         hash_key (&storage->secret, queue->key))
                                      : NULL;
     return count ? ((const s_lease_count_t *) count)->jobs : 0;
+}
+
+bool
+queue_tracker_may_have_leases (const storage_t *storage, const store_t *companion, uint64_t hash)
+{
+    return companion && companion->expiring
+           && (!storage->queues->tracker || hash_table_find (&companion->counters, hash));
 }
 
 //  A client that waits for a new version reads a stream, or a key that is no queue at all.

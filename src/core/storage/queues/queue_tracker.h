@@ -41,6 +41,7 @@ typedef struct queue_tracker {
     TAILQ_HEAD (, tracked_queue) by_refresh; // The one that was refreshed longest ago is first
     uint64_t refresh_at;
     buf_t key; // Scratch space
+    bool has_seen_leases, has_seen_schedules; // Of native queues, since the actor started
 } queue_tracker_t;
 
 //  Creates storage->queues->tracker, and attaches it to the stores. Returns false if out of memory.
@@ -57,6 +58,9 @@ void
 queue_tracker_count_waiters (struct storage *storage);
 uint64_t
 queue_tracker_leased (struct storage *storage, const tracked_queue_t *queue);
+//  False if the companion holds no lease for the queue with this hash.
+bool
+queue_tracker_may_have_leases (const struct storage *storage, const store_t *companion, uint64_t hash);
 void
 queue_tracker_forget (queue_tracker_t *self, tracked_queue_t *queue);
 

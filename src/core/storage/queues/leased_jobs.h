@@ -1,0 +1,45 @@
+//  leased_jobs: reads and changes all leases of one native queue. Nothing indexes them by queue, so this
+//  scans the map's companion, but only if the queue has leases.
+//
+//  Functions that change leases need a write set, leave the call at the queue, and return false after
+//  replying with an error.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef LEASED_JOBS_H_INCLUDED
+#define LEASED_JOBS_H_INCLUDED
+
+#include "storage/writes/op_context.h"
+
+//  False if the key at the call's place has no leased jobs.
+bool
+leased_jobs_may_exist (const op_context_t *call);
+
+//  The jobs in the order in which they were taken. They point into their leases.
+typedef struct {
+    buf_t jobs; // Of bytes_t. It has failed if memory was short
+    uint32_t count;
+    uint64_t bytes;      // What they take in MessagePack, at most
+    uint64_t expires_at; // When the last of them expires (job_lease_t)
+} leased_jobs_t;
+
+leased_jobs_t
+leased_jobs_find (op_context_t *call, const request_t *queue);
+bytes_t
+leased_jobs_get (const leased_jobs_t *self, uint32_t index);
+void
+leased_jobs_clear (leased_jobs_t *self);
+
+//  If there are jobs, appends the number 0 and a string, as if they were a node of their queue. The string is
+//  the value of an UPDATE that puts them at the front of a list, or empty if that exceeds `limit` bytes.
+void
+leased_jobs_export (const leased_jobs_t *self, uint64_t limit, buf_t *out);
+
+//  Adds the jobs to the front of another list, as ready ones.
+[[nodiscard]] bool
+leased_jobs_copy (op_context_t *call, const request_t *queue, const request_t *list);
+//  Ends the leases without returning their jobs.
+[[nodiscard]] bool
+leased_jobs_discard (op_context_t *call, const request_t *queue);
+[[nodiscard]] bool
+leased_jobs_set_expiry (op_context_t *call, const request_t *queue, uint64_t expires_at);
+
+#endif

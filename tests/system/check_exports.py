@@ -1,0 +1,133 @@
+#!/usr/bin/python3 -B
+"""check_exports: a dump has every unfinished job and says what it omits; tools and diagnostic commands do not use the keys
+that they read; and the jobs of a queue follow it through Redis commands, within and between partitions.
+
+SPDX-License-Identifier: MPL-2.0
+"""
+import json
+import os
+import socket
+import subprocess
+import time
+
+from cluster import BUILD, PATIENCE, check, main, zgp
+from storage import Disk
+
+
+class Server:
+    def __init__(self, disk, peer, connection):
+        self.node, self.folder, self.peer = disk.node, disk.disk, peer
+        self.connection, self.replies = connection, connection.makefile("rb")
+
+    def tool(self, *words, text=None, code=0):
+        done = subprocess.run([os.path.join(BUILD, "zgrid"), "--server", self.node.endpoint, "--timeout", "20s", *words],
+                              input=text, text=True, capture_output=True, check=False)
+        check(done.returncode == code, "%r exits with %d: %s" % (words, done.returncode, done.stderr))
+        return done
+
+    def read(self):
+        line = self.replies.readline().rstrip()
+        check(not line.startswith(b"-"), line)
+        if line.startswith(b"*"):
+            return [self.read() for _ in range(int(line[1:]))]
+        return self.replies.read(int(line[1:]) + 2)[:-2] if line.startswith(b"$") and line != b"$-1" else line
+
+    def redis(self, *commands):
+        self.connection.sendall(b"".join(command + b"\r\n" for command in commands))
+        return [self.read() for _ in commands]
+
+    def fill(self, name, key, ready):
+        """Makes a queue with two leased jobs, the ready ones, and a delayed one."""
+        self.peer.ask("UPDATE", name, key, ["RPUSH", "first", "second", *ready], {"queue": True})
+        self.peer.ask("UPDATE", name, key, ["RPUSH", "later"], {"queue": True, "delay": 3600000})
+        for _ in range(2):
+            check(self.peer.ask("TAKE", name, key, None, {"ex": 3600}).status == zgp.OK, "cannot take a job")
+
+    def expect(self, name, key, ready, leased, delayed):
+        counts = self.peer.ask("JOBS", name, key).value
+        found = [job.decode() for job in self.peer.ask("QUERY", name, key, ["LRANGE", "0", "-1"]).value]
+        check((found, counts["leased"], counts["delayed"]) == (ready, leased, delayed), "%r has %r" % (key, counts))
+
+
+def dumps_all_jobs(server):
+    queues = {b"small": ["third"], b"busy": [], b"large": ["%030d" % number for number in range(11000)]}
+    for key, ready in queues.items():
+        server.fill("jobs", key, ready)
+    dump = server.tool("--map", "jobs", "dump").stdout
+    check(sum(len(json.loads(line)["elements"]) for line in dump.splitlines()) == 11010, "jobs are missing or repeated")
+    for lines in dump.splitlines(), sorted(dump.splitlines(), key=lambda line: "zgrid-delayed" not in line):
+        server.tool("--map", "loaded", "load", "-", text="\n".join(lines))
+        for key, ready in queues.items():
+            server.expect("loaded", key, ["first", "second", *ready], 0, 1)
+    commands = server.tool("--map", "jobs", "dump", "--format", "resp").stdout
+    check(commands.count("\nlater\n") == commands.count("\nfirst\n") == 3 and "zgrid-delayed" not in commands, "Redis lacks jobs")
+    for key in b"a", b"b", b"c", b"d":  # These queues have no key at all
+        server.peer.ask("UPDATE", "taken", key, ["RPUSH", "job"], {"queue": True})
+        server.peer.ask("TAKE", "taken", key, None, {"ex": 3600})
+    check(len(server.tool("--map", "taken", "dump").stdout.splitlines()) == 4, "a queue without ready jobs is missing")
+    check("left out" in server.tool("--map", "taken", "dump", "--format", "csv", code=6).stderr, "CSV omits a queue silently")
+
+
+def names_what_it_omits(server):
+    rows = [word for number in range(150) for word in ("row%d" % number, "value")]
+    reply = server.peer.ask("OWN", "tables", b"table", rows, {"ex": 60, "reset": True, "instance": 1, "step": 1})
+    check(reply.status == zgp.OK, "cannot own a table: %r" % (reply,))
+    for words in ["dump"], ["backup", os.path.join(server.folder, "backup"), "--fast"]:
+        check("left out 1 kept" in server.tool("--map", "tables", *words).stderr, words[0] + " omits a table silently")
+    check("--count 150" in server.tool("--map", "tables", "get", "table").stderr, "no advice")
+    check(len(server.tool("--map", "tables", "get", "table", "--count", "150").stdout.splitlines()) == 150, "rows are missing")
+
+
+def reads_without_using(server):
+    server.tool("map", "set", "default", "idle", "1h")
+    server.redis(b"SET text value", b"HSET hash field value")
+    time.sleep(1.5)
+    server.tool("dump")
+    server.tool("scan", "--values")
+    server.tool("--map", "imported", "import", "redis://%s:%d/0" % (server.node.host, server.node.client_port))
+    server.redis(b"OBJECT ENCODING text", b"MEMORY USAGE text", b"MEMORY USAGE hash", b"CLIENT NO-TOUCH ON")
+    server.redis(*[b"GET text", b"MGET text text", b"HGETALL hash"] * 20, b"CLIENT NO-TOUCH OFF")
+    for key in b"text", b"hash":
+        check(server.peer.ask("IDLE", "default", key).value >= 1000, "%r has been used" % key)
+
+
+def follows_redis_commands(server):
+    routes = (lambda words: [words], lambda words: [b"MULTI", words, b"EXEC"],
+              lambda words: [b"EVAL \"return redis.call(unpack(ARGV))\" 0 " + words])
+    for number, route in enumerate(routes):
+        for ready in ["third"], ["%0300d" % job for job in range(1000)]:
+            first, second = b"one%d" % number, b"two%d" % number
+            near = b"{%s}near" % second
+            server.fill("default", first, ready)
+            server.fill("default", second, ["replaced"])
+            server.redis(*route(b"COPY %s %s REPLACE" % (first, second)))
+            server.expect("default", first, ready, 2, 1)
+            server.expect("default", second, ["first", "second", *ready], 0, 1)
+            server.redis(*route(b"RENAME %s %s" % (first, second)))
+            server.expect("default", first, [], 0, 0)
+            server.expect("default", second, ["first", "second", *ready], 0, 1)
+            server.peer.ask("TAKE", "default", second, None, {"ex": 3600})
+            server.redis(*route(b"RENAME %s %s" % (second, near)))
+            server.expect("default", second, [], 0, 0)
+            server.expect("default", near, ["first", "second", *ready], 0, 1)
+            server.fill("default", first, ready)
+            server.redis(b"MULTI", b"RENAME %s %s" % (first, near), b"RENAME %s %s" % (near, first), b"EXEC")
+            server.expect("default", first, ["first", "second", *ready], 0, 1)
+            server.redis(*route(b"SET %s text" % first), *route(b"DEL " + first))
+            server.fill("default", first, [])
+            server.redis(*route(b"DEL %s %s" % (first, near)))
+            for key in first, near:
+                server.expect("default", key, [], 0, 0)
+
+
+def scenario():
+    with Disk(sync="no") as disk:
+        disk.node.start("--data-dir", disk.data).ready()
+        with zgp.Peer(disk.context, disk.node.endpoint, 20 * PATIENCE) as peer, \
+                socket.create_connection((disk.node.host, disk.node.client_port), 20 * PATIENCE) as connection:
+            server = Server(disk, peer, connection)
+            for test in dumps_all_jobs, names_what_it_omits, reads_without_using, follows_redis_commands:
+                test(server)
+
+
+main("exports and the jobs of queues", scenario, 120)
