@@ -95,7 +95,7 @@ test_debian ()
         dpkg-deb --extract "$package" "$root" || return 1
     done
     sed -i "s|=/usr|=$root/usr|" "$libdir"/pkgconfig/*.pc \
-        && DPKG_ROOT=$root sh debian/zgridd.postinst configure \
+        && in_root sh debian/zgridd.postinst configure \
         && in_root zgridd --version | grep -wF "$version" \
         && in_root sh debian/tests/main-job
 }

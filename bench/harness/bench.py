@@ -71,7 +71,9 @@ class Bench:
         return processes.output_json ([self.program (name), *map (str, arguments)])
 
     def zgridd_command (self, *flags: str, port: str = '*') -> list [str]:
-        return [self.program ('zgridd'), '--client', f'tcp://127.0.0.1:{port}', '--set', 'log.level=error', *flags]
+        """The server runs in memory unless the flags name a data directory."""
+        return [self.program ('zgridd'), '--client', f'tcp://127.0.0.1:{port}', '--set', 'log.level=error',
+                '--set', 'storage.path=', *flags]
 
     def zgridd (self, *flags: str) -> tuple [processes.Process, str]:
         return processes.start_server (self.zgridd_command (*flags))

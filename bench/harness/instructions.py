@@ -154,7 +154,7 @@ class Deployment:
     def _start_zgrid (self, members: int) -> int:
         clients, peers = ([f'tcp://127.0.0.1:{processes.free_port ()}' for _ in range (members)] for _ in range (2))
         settings = ['log.level=error', f'node.routers={self._layout.routers}', f'storage.actors={self._layout.actors}',
-                    'gateway.deadline=60000', 'stats.slow=60000000']
+                    'gateway.deadline=60000', 'stats.slow=60000000', 'storage.path=']
         for index in range (members):
             cluster = ['--peer', peers [index], '--seeds', ','.join (peers), '--expect', str (members),
                        '--set', f'cluster.partitions={self._layout.partitions}',

@@ -25,6 +25,7 @@ func startProcess(t *testing.T, program, endpoint string, flags ...string) (url 
 		t.Skip("no server program is named")
 	}
 	command := exec.Command(program, append(flags, "--client", endpoint, "--set", "storage.actors=1")...)
+	command.Env = append(os.Environ(), "ZGRID_STORAGE_PATH=") // A restart at the same port must start empty.
 	output := must(command.StdoutPipe())
 	if err := command.Start(); err != nil {
 		t.Fatal(err)

@@ -8,10 +8,12 @@
 data=/var/lib/zgrid
 for word in "$@"; do
     case $word in
-    -c* | --co*) exec zgridd "$@" ;;
+    -c* | --co*) export ZGRID_STORAGE_PATH="${ZGRID_STORAGE_PATH-}" ;;
     esac
 done
 if mountpoint -q "$data" || { [ $# = 0 ] && [ -z "${ZGRID_NODE_PEER:-}" ] && [ -w "$data" ]; }; then
     export ZGRID_STORAGE_PATH="${ZGRID_STORAGE_PATH-$data}"
 fi
+#  An empty value keeps zgridd from using its own default, below the working directory.
+export ZGRID_STORAGE_PATH="${ZGRID_STORAGE_PATH-}"
 exec zgridd "$@"

@@ -15,7 +15,7 @@ bin_PROGRAMS += zgridd zgrid
 zgridd_CPPFLAGS = $(USER_CPPFLAGS) -I$(top_srcdir)/src $(CZMQ_CFLAGS)
 zgridd_LDADD = libzgrid.la $(CZMQ_LIBS)
 zgridd_SOURCES = \
-    src/cmd/zgridd/notify.c src/cmd/zgridd/zgridd.c \
+    src/cmd/zgridd/data_dir.c src/cmd/zgridd/notify.c src/cmd/zgridd/zgridd.c \
     src/host/journald.c src/host/threads.c
 #  From the core: from a key to its partition
 zgrid_CPPFLAGS = $(USER_CPPFLAGS) -I$(top_srcdir)/src -I$(top_srcdir)/src/core $(MSGPACK_CFLAGS) $(JANSSON_CFLAGS) \

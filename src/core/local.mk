@@ -14,6 +14,7 @@ libzgrid_core_la_SOURCES += \
     src/core/cluster/consensus/coordinator_failover.c src/core/cluster/consensus/coordinator_members.c \
     src/core/cluster/consensus/coordinator_voters.c src/core/cluster/consensus/diverged_members.c \
     src/core/cluster/consensus/forced_quorum.c \
+    src/core/cluster/consensus/bootstrap_calls.c src/core/cluster/consensus/bootstrap_guard.c \
     src/core/cluster/consensus/map_admin.c src/core/cluster/consensus/master_choice.c \
     src/core/cluster/consensus/member_fit.c src/core/cluster/consensus/planned_stop.c \
     src/core/cluster/consensus/swept_partitions.c \

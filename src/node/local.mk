@@ -5,7 +5,7 @@ libzgrid_inner_la_SOURCES += \
     src/node/node_disk.c src/node/node_files.c src/node/node_gateway.c src/node/node_handover.c src/node/node_http.c \
     src/node/node_keys.c src/node/node_maps.c src/node/node_migration.c src/node/node_own_host.c src/node/node_pubsub.c \
     src/node/node_reload.c src/node/node_settings.c src/node/node_state.c src/node/node_topic.c src/node/node_watchdog.c \
-    src/node/node_old_members.c src/node/port_test.c \
+    src/node/node_joined.c src/node/node_old_members.c src/node/port_test.c \
     src/node/settings/settings.c src/node/settings/settings_assign.c src/node/settings/settings_check.c \
     src/node/settings/settings_file.c src/node/settings/settings_maps.c src/node/settings/settings_print.c \
     src/node/settings/settings_removed.c \

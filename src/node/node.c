@@ -542,6 +542,7 @@ s_start_serving (zgrid_node_t *self)
         if (status == ZGRID_OK && !node_test_ports (self, true))
             status = ZGRID_UNAVAILABLE;
         if (status == ZGRID_OK) {
+            node_note_joined (self);
             journal_load_end_conversion (&self->disk);
             return status;
         }

@@ -111,6 +111,7 @@ s_fill_cluster (const zgrid_node_t *self, cluster_config_t *config, const char *
     config->found_at_once = endpoint_port (peer) == 0;
     config->bootstrap = settings_bool (settings, SETTING_cluster_bootstrap);
     config->join_only = !settings_bool (settings, SETTING_cluster_create);
+    config->has_joined = node_has_lost_data (self);
     config->awaits_restore = settings_bool (settings, SETTING_cluster_await_restore);
     config->expect = (uint32_t) settings_uint (settings, SETTING_cluster_expect);
     config->seeds = seeds;
@@ -237,22 +238,63 @@ s_other_seeds (const zgrid_node_t *self, char text[SEEDS_ROOM])
     return text;
 }
 
-//  The reason for waiting if this node may not bootstrap a cluster, and NULL otherwise.
+//  The reason for waiting if this node may not bootstrap a cluster by itself, and NULL otherwise.
 static const char *
 s_join_only_hint (const zgrid_node_t *self)
 {
-    return settings_bool (self->settings, SETTING_cluster_create) || self->disk.view
-               ? NULL
-               : "it has no data, no member has answered, and cluster.create is false; check that the data "
-                 "directory is mounted and the other members are running, or set cluster.create=true to "
-                 "bootstrap a new, empty cluster";
+    if (!settings_bool (self->settings, SETTING_cluster_create) && !self->disk.view)
+        return "it has no data, no member has answered, and cluster.create is false; check that the data "
+               "directory is mounted and the other members are running, or set cluster.create=true to "
+               "bootstrap a new, empty cluster";
+    if (node_has_lost_data (self))
+        return "its data directory is empty, but it has held data before (cluster.joined_file); mount the "
+               "disk and restart, start a member that has data, or run `zgrid init` to start over";
+    return NULL;
+}
+
+//  Names both ways to bootstrap a persistent cluster. Returns NULL if the rule does not hold this node back.
+static const char *
+s_bootstrap_hint (const zgrid_node_t *self, const char *cause, char *why, size_t room)
+{
+    uint64_t expect = settings_uint (self->settings, SETTING_cluster_expect);
+    char *seeds = self->beacon ? actor_command (self->beacon, "SEEDS") : NULL;
+    bool has_seeds = seeds && *seeds;
+    bool applies = (node_has_disk (self) || has_seeds) && !self->disk.view
+                   && !settings_bool (self->settings, SETTING_cluster_bootstrap)
+                   && (expect > 1 || has_seeds || *node_text (self, SETTING_cluster_seeds));
+    char rule[128] = "without cluster.expect, this node only joins an existing cluster";
+    if (expect)
+        snprintf (rule, sizeof rule,
+                  "a new cluster needs %" PRIu64 " members (cluster.expect), and every seed must be new",
+                  expect);
+    if (applies)
+        snprintf (why, room,
+                  "%s; start the other nodes, and check that their disks are mounted, or run `zgrid init` to "
+                  "bootstrap an empty cluster without them%s%s%s%s",
+                  rule, has_seeds ? "; " : "", has_seeds ? seeds : "", cause ? "; " : "", cause ? cause : "");
+    zstr_free (&seeds);
+    return applies ? why : NULL;
+}
+
+//  Why the seeds have not led to a cluster. NULL: unknown.
+static const char *
+s_seeds_hint (const zgrid_node_t *self, uint64_t waited, char *why, size_t room)
+{
+    char seeds[SEEDS_ROOM];
+    if (!*node_text (self, SETTING_cluster_seeds))
+        return NULL;
+    if (!*s_other_seeds (self, seeds))
+        return "cluster.seeds lists only this node";
+    probe_servers (seeds, "seeds are node.peer of members", why, room);
+    return *why                ? why
+           : waited > S_SAY_MS ? "the seeds are waiting too, or are not the node.peer addresses of members"
+                               : NULL;
 }
 
 //  The reason for waiting. NULL: unknown.
 static const char *
 s_hint (const zgrid_node_t *self, int state, uint64_t waited, char *why, size_t room)
 {
-    char seeds[SEEDS_ROOM];
     if (self->disk.member) {
         char *missing = actor_command (self->beacon, "MISSING");
         snprintf (why, room, "%s", missing ? missing : "");
@@ -263,18 +305,18 @@ s_hint (const zgrid_node_t *self, int state, uint64_t waited, char *why, size_t 
     }
     if (state == CLUSTER_JOINING && waited > S_SAY_MS)
         return "the cluster has not admitted this node; run `zgrid check` against one of its members";
-    if (state == CLUSTER_MEETING && s_join_only_hint (self) && !atomic_load (&self->status.refused))
-        return s_join_only_hint (self);
-    if (state != CLUSTER_MEETING || !*node_text (self, SETTING_cluster_seeds))
+    if (state != CLUSTER_MEETING)
         return NULL;
-    if (!*s_other_seeds (self, seeds))
-        return "cluster.seeds lists only this node";
-    if (atomic_load (&self->status.refused))
+    if (atomic_load (&self->status.refused) && *node_text (self, SETTING_cluster_seeds))
         return "a seed rejects this node's credentials; node.keys must have the same contents on all members";
-    probe_servers (seeds, "seeds are node.peer of members", why, room);
-    return *why                ? why
-           : waited > S_SAY_MS ? "the seeds are waiting too, or are not the node.peer addresses of members"
-                               : NULL;
+    if (s_join_only_hint (self))
+        return s_join_only_hint (self);
+    char probed[WAIT_DETAIL_MAX];
+    const char *cause = s_seeds_hint (self, waited, probed, sizeof probed);
+    if (s_bootstrap_hint (self, cause, why, room))
+        return why;
+    snprintf (why, room, "%s", cause ? cause : "");
+    return cause ? why : NULL;
 }
 
 //  Tells clients what this node is waiting for. `hint` comes from s_hint, and may be NULL.
@@ -299,7 +341,9 @@ s_set_waiting (zgrid_node_t *self, int state, const char *hint)
 void
 node_begin_waiting (zgrid_node_t *self)
 {
-    s_set_waiting (self, CLUSTER_MEETING, s_join_only_hint (self));
+    char why[WAIT_DETAIL_MAX];
+    const char *hint = s_join_only_hint (self);
+    s_set_waiting (self, CLUSTER_MEETING, hint ? hint : s_bootstrap_hint (self, NULL, why, sizeof why));
 }
 
 static void

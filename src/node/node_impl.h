@@ -447,6 +447,16 @@ void
 node_note_rejection (zgrid_node_t *self);
 
 //  ------------------------------------------------------------------------------------------------
+//  node_joined.c
+
+//  True if the data directory is empty although cluster.joined_file says that this node has served before.
+bool
+node_has_lost_data (const zgrid_node_t *self);
+//  Creates cluster.joined_file, if it is configured and this node has a data directory.
+void
+node_note_joined (const zgrid_node_t *self);
+
+//  ------------------------------------------------------------------------------------------------
 //  node_cluster.c
 
 //  Creates a new node id, and sets the timing from the settings.

@@ -71,10 +71,11 @@ static unsigned
 s_number (const grid_t *self, const char *endpoint)
 {
     for (unsigned node = 0; node < self->count; node++) {
-        char own[300];
-        snprintf (own, sizeof own, "tcp://%s:%u", self->nodes[node].member.host,
-                  self->nodes[node].member.beacon_port);
-        if (strcmp (own, endpoint) == 0 && self->nodes[node].cluster)
+        const member_t *member = &self->nodes[node].member;
+        char own[300], alias[300];
+        snprintf (own, sizeof own, "tcp://%s:%u", member->host, member->beacon_port);
+        snprintf (alias, sizeof alias, "tcp://%s.alias:%u", member->host, member->beacon_port);
+        if ((strcmp (own, endpoint) == 0 || strcmp (alias, endpoint) == 0) && self->nodes[node].cluster)
             return node;
     }
     return GRID_MAX;
@@ -179,7 +180,7 @@ s_open (grid_t *self, grid_node_t *node, bool join)
     config.vote = node->kept && node->vote.committed ? &node->vote : NULL;
     for (unsigned at = 0; at < sizeof config.random; at++)
         config.random[at] = (uint8_t) s_dice (self);
-    cluster_port_t port = { node, s_send, s_event, s_hand_over, self->disks ? s_keep : NULL, s_offer };
+    cluster_port_t port = { node, s_send, s_event, s_hand_over, self->disks ? s_keep : NULL, s_offer, NULL };
     node->cluster = cluster_new (&config, &port, &node->lease, self->now);
     assert (node->cluster);
     node->next = self->now;

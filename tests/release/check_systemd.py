@@ -73,6 +73,23 @@ def check_data_disk(system):
     system.run("systemctl start zgrid-backup.timer zgrid-backup && ls /var/backups/zgrid/20*")
 
 
+def check_missing_disk(system):
+    """An empty file system hides the data, as if its disk were not mounted."""
+    system.run("systemctl stop zgridd && " + MOUNT_DISK.format("/var/lib/zgrid") + " && systemctl start --no-block zgridd")
+    wait("the service waits", lambda: "zgrid init" in system.attempt("zgrid --timeout 1s get a 2>&1")[1], 20)
+    system.run("systemctl stop zgridd && umount /var/lib/zgrid && systemctl start zgridd")
+    check(system.run("zgrid get a") == "1", "the data is not back")
+
+
+def check_backup_with_package_credentials(system):
+    system.run("mkdir /etc/zgrid/standalone && zgrid keys new /etc/zgrid/standalone/keys --key /etc/zgrid/standalone/admin.key")
+    configure(system, PERSISTENT + "node\n    keys = /etc/zgrid/standalone/keys\n")
+    system.run("rm -r /var/backups/zgrid && systemctl restart zgridd && systemctl start zgrid-backup")
+    system.run("ls /var/backups/zgrid/20*")
+    configure(system, PERSISTENT)
+    system.run("systemctl restart zgridd")
+
+
 def check_priorities(system):
     configure(system, PERSISTENT + "limits\n    maps = 77\n")
     system.run("systemctl reload zgridd")
@@ -102,9 +119,11 @@ def check_late_network(system):
 
 
 def check_purge(system):
-    """The Debian package cannot remove a mount point, and must not fail because of that."""
+    """A purge keeps the data unless the operator agrees, and must not fail because it cannot remove a mount point."""
     shutil.copy(os.path.join(SOURCE, "debian", "zgridd.postrm"), system.path("opt/bin"))
-    check(system.run("sh /opt/bin/zgridd.postrm purge && ls -A /var/lib/zgrid") == "", "a purge leaves data on the disk")
+    system.run("sh /opt/bin/zgridd.postrm purge < /dev/null && test -e /var/lib/zgrid/lock -a -e /var/lib/zgrid-state/joined")
+    system.run("echo y | env -u DEBIAN_FRONTEND script -qec 'sh /opt/bin/zgridd.postrm purge' /dev/null")
+    check(system.run("ls -A /var/lib/zgrid") == "lost+found", "a confirmed purge leaves data on the disk")
 
 
 def install_previous(system, unit):
@@ -136,7 +155,8 @@ def check_upgrade(before, unit):
 def scenario():
     with booted() as system:
         install(system, SOURCE, BUILD)
-        for step in check_data_disk, check_priorities, check_invalid_configurations, check_late_network, check_purge:
+        for step in (check_data_disk, check_priorities, check_missing_disk, check_backup_with_package_credentials,
+                     check_invalid_configurations, check_late_network, check_purge):
             step(system)
             say(step.__name__)
     check_upgrade("true", None)

@@ -27,6 +27,8 @@ try ()
     apt-get install -qy --no-install-recommends /zgrid/deb/*.deb cmake gcc libc6-dev make perl pkgconf \
         redis-tools
     cd /zgrid && sh debian/tests/main-job
+    zgridd -c /etc/zgrid/zgrid.conf --check-config
+    [ "$(stat -c '%U %G %a' /etc/zgrid/standalone/admin.key)" = "root zgrid 640" ]
     mkdir /var/log/zgrid
     mkfifo /ready
     zgridd --client "tcp://127.0.0.1:*" --set log.file=/var/log/zgrid/zgrid.log > /ready &

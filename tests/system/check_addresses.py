@@ -48,7 +48,8 @@ def shared_seed_name(machines):
 
 
 def start(stack, *flags):
-    process = stack.enter_context(subprocess.Popen([os.path.join(BUILD, "zgridd"), "--set", "storage.actors=1", *flags],
+    process = stack.enter_context(subprocess.Popen([os.path.join(BUILD, "zgridd"), "--in-memory", "--set", "storage.actors=1",
+                                                    *flags],
                                                    stdout=subprocess.PIPE, text=True))
     stack.callback(process.kill)
     check(process.stdout.readline().startswith("ready"), "the server starts")

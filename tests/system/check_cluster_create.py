@@ -1,6 +1,6 @@
 #!/usr/bin/python3 -B
-"""check_cluster_create: a standalone node grows into a cluster with its data, and with cluster.create=false, nodes whose
-disks are not mounted never serve an empty one.
+"""check_cluster_create: a standalone node grows into a cluster with its data, and nodes whose disks are not mounted serve an
+empty one only after `zgrid init`.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -8,7 +8,7 @@ import os
 import subprocess
 
 from check_storage_recover import answer
-from cluster import BUILD, check, main, wait
+from cluster import BUILD, PATIENCE, check, main, wait
 from storage import Site
 
 GUARD = "--set", "cluster.create=false"
@@ -68,12 +68,46 @@ def waits_for_its_disks(site):
     check(answer(site, "n2", "GET", "m", b"key").value == b"n1", "the cluster did not return with its data")
 
 
+def init(node):
+    return subprocess.run([os.path.join(BUILD, "zgrid"), "--server", "tcp://%s:%d" % (node.host, node.client_port),
+                           "--timeout", "%ds" % PATIENCE, "init"], capture_output=True, text=True, check=False)
+
+
+def waits_for_init(site):
+    """Two of three seeds are a majority, but the third may have the data."""
+    site.end(*site.names)
+    for name in "n1", "n2":
+        site.begin(name, "--expect", "2", path=site.path(name + "-new"))
+    hint = site.nodes["n3"].peer + " has not answered"
+    wait("both ways in the log", lambda: all(text in site.said("n1") for text in ("cluster.expect", "zgrid init", hint)), 60)
+    check(not site.nodes["n1"].ready(2, wanted=False), "an empty cluster was bootstrapped")
+    done = init(site.nodes["n1"])
+    check(done.returncode == 0 and done.stdout == "the cluster is ready\n", done)
+    site.nodes["n2"].ready()
+    check("already exists" in init(site.nodes["n2"]).stderr, "a second init is accepted")
+    site.end("n1", "n2")
+
+
+def remembers_that_it_has_joined(site):
+    node, flags = site.nodes["n1"], ("--set", "node.peer=", "--set", "cluster.joined_file=" + site.path("state/joined"))
+    node.start(*flags, "--data-dir", site.path("first")).ready()
+    site.end("n1")
+    node.start(*flags, "--data-dir", site.path("second"))
+    wait("the reason in the log", lambda: "has held data before" in site.said("n1"), 60)
+    check(not node.ready(0.5, wanted=False), "it serves without its data")
+    check(init(node).returncode == 0, "init fails")
+    site.end("n1")
+    node.start(*flags, "--data-dir", site.path("second")).ready()
+
+
 def play():
     with Site(profile="lan") as site:
         guards_a_standalone_node(site)
         grows_with_its_data(site)
         rejects_another_standalone_node(site)
         waits_for_its_disks(site)
+        waits_for_init(site)
+        remembers_that_it_has_joined(site)
 
 
 if __name__ == "__main__":

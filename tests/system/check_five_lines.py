@@ -8,6 +8,7 @@ SPDX-License-Identifier: MPL-2.0
 import contextlib
 import os
 import re
+import shlex
 import shutil
 import socket
 import ssl
@@ -16,7 +17,7 @@ import sys
 
 import zmq
 
-from cluster import BUILD, PATIENCE, check, say, wait, zgp
+from cluster import BUILD, PATIENCE, SOURCE, check, say, wait, zgp
 from guides import read_blocks
 from machines import machines_main, play_block
 from check_cluster_keys import context_of
@@ -30,6 +31,15 @@ def settings(text):
     return {line.replace('"', "") for line in text.splitlines() if not line.startswith("#")}
 
 
+def create_configuration(machine):
+    """Gives the machine the configuration and the credentials of a new installation."""
+    source = shlex.quote(os.path.abspath(SOURCE))
+    machine.run(f"install -D {source}/packaging/zgrid.conf root/usr/share/zgrid/zgrid.conf\n"
+                "install -D /etc/group root/etc/group\n"
+                f"DPKG_ROOT=$PWD/root sh {source}/debian/zgridd.postinst configure\n"
+                "cp -a root/etc/zgrid /etc\n")
+
+
 def deploy(machines):
     """Follows the five steps of the guide."""
     for block in read_blocks("doc/deploying.md"):
@@ -40,7 +50,6 @@ def deploy(machines):
     check(len(files) == 1, "the files differ")
     modes = {machine.run("stat -c '%U %G %a' /etc/zgrid/keys/cluster.key") for machine in machines}
     check(modes == {"root zgrid 640\n"}, "the service could not read its keys: %s" % modes)
-    #  Two of them found the cluster; the third one joins
     wait("all are members", lambda: machines[0].run("zgrid members").count(" UP ") == 3, 60)
     machines[0].run("until zgrid safe; do sleep 1; done\n")
     members = machines[0].run("zgrid members")
@@ -179,6 +188,7 @@ def check_stranger(machines, network, members):
 def play(machines, network):
     for machine in machines:
         machine.install_package()
+        create_configuration(machine)
     members = deploy(machines)
     say("five steps")
     make_users(machines)

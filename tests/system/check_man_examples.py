@@ -53,8 +53,8 @@ lose_quorum () {
 }
 
 for number in 1 2 3; do start_member $number; done
-zgridd --client tcp://127.0.0.1:4320 > standby.log 2>&1 &
-zgridd --client tcp://127.0.0.1:5320 > empty.log 2>&1 &
+zgridd --in-memory --client tcp://127.0.0.1:4320 > standby.log 2>&1 &
+zgridd --in-memory --client tcp://127.0.0.1:5320 > empty.log 2>&1 &
 until zgrid safe && zgrid -s 127.0.0.1:4320 ready && zgrid -s 127.0.0.1:5320 ready; do sleep 0.2; done
 """
 

@@ -243,7 +243,7 @@ def main():
     server.terminate()
     assert server.wait(60) == 0
     same = "tcp://127.0.0.1:%d" % port
-    server, port = start("--client", same, "--set", "http.endpoint=" + same)
+    server, port = start("--in-memory", "--client", same, "--set", "http.endpoint=" + same)
     with connect(port, PAGE) as link:
         assert read(link, 12) == b"HTTP/1.1 200", "pages need no port of their own"
     server.terminate()

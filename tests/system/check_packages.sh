@@ -57,21 +57,73 @@ is "its examples are settings" 1 "$(grep -c '^    policy = lru' "$folder/all.con
 run "$ZGRIDD" -c "$folder/all.conf" --check-config
 is "packaging/zgrid.conf with all examples" 0 "$code"
 
-#  ---- A new installation persists its data, and an upgrade leaves the configuration alone
-config=$folder/system/etc/zgrid/zgrid.conf
-install -D "$ZGRID_SOURCE/packaging/zgrid.conf" "$folder/system/usr/share/zgrid/zgrid.conf"
-DPKG_ROOT=$folder/system sh "$debian/zgridd.postinst" configure ""
-is "a new configuration" 1 "$("$ZGRIDD" -c "$config" --print-config | grep -c 'path = "/var/lib/zgrid"')"
+#  ---- A new installation persists its data and requires credentials; an upgrade changes nothing
+root=$folder/system
+config=$root/etc/zgrid/zgrid.conf
+credentials=$root/etc/zgrid/standalone
+script ()
+{
+    name=$1
+    shift
+    run env DPKG_ROOT="$root" PATH="$(realpath "$ZGRID_BUILD"):$PATH" sh "$debian/zgridd.$name" "$@"
+    is "$name $*" 0 "$code"
+}
+install -D "$ZGRID_SOURCE/packaging/zgrid.conf" "$root/usr/share/zgrid/zgrid.conf"
+mkdir "$root/etc"
+echo "zgrid:x:$(id -g):" > "$root/etc/group"
+script postinst configure ""
+matches "it says how to connect" " *zgrid --key /etc/zgrid/standalone/admin.key status" "$(out)"
+is "other users cannot read the credentials" "" "$(find "$credentials" ! -name .created -perm /o+rwx)"
+is "the group can" "750 640 640" "$(cd "$credentials" && stat -c %a . admin.key keys/cluster.key | xargs)"
+is "a new configuration" 2 \
+    "$(grep -Ec '^    (path = /var/lib/zgrid|keys = /etc/zgrid/standalone/keys) ' "$config")"
+start -c "$config" --set "node.keys=$credentials/keys" --data-dir "$folder/packaged"
+run "$ZGRID" -s "$endpoint" --key "$credentials/admin.key" put a 1
+is "the administrator can write" 0 "$code"
+run "$ZGRID" -s "$endpoint" get a
+is "others cannot read" "" "$(out)"
+stop
 echo "#  mine" > "$config"
-DPKG_ROOT=$folder/system sh "$debian/zgridd.postinst" configure ""
-DPKG_ROOT=$folder/system sh "$debian/zgridd.postinst" configure 0.2.0
+script postinst configure ""
+script postinst configure 0.2.0
 is "an existing configuration" "#  mine" "$(cat "$config")"
+
+#  ---- A purge deletes data and credentials only if the operator agrees
+files ()
+{
+    (cd "$root" && find etc var -path '*zgrid*' -type f 2> /dev/null | LC_ALL=C sort | xargs)
+}
+#  purge ANSWER: types the answer at a terminal
+purge ()
+{
+    env -u DEBIAN_FRONTEND DPKG_ROOT="$root" "${TEST_PYTHON:-python3}" -c 'import os, subprocess, sys
+terminal, keyboard = os.openpty()
+os.write(terminal, sys.argv[1].encode() + b"\n")
+sys.exit(subprocess.call(["sh", sys.argv[2], "purge"], stdin=keyboard))' \
+        "$1" "$debian/zgridd.postrm" 2> "$folder/err"
+    is "a purge with the answer '$1'" "0 1" "$? $(grep -c 'y/N' "$folder/err")"
+}
+script postrm purge
+is "an unused installation leaves nothing" "" "$(files)"
+for file in etc/zgrid/zgrid.conf etc/zgrid/keys/cluster.key var/lib/zgrid/log-1 var/lib/zgrid-state/joined \
+    var/log/zgrid/zgrid.log; do
+    install -D /dev/null "$root/$file"
+done
+kept="etc/zgrid/keys/cluster.key var/lib/zgrid-state/joined var/lib/zgrid/log-1"
+script postrm purge
+is "without a terminal" "$kept" "$(files)"
+for answer in "" no; do
+    purge "$answer"
+    is "after the answer '$answer'" "$kept" "$(files)"
+done
+purge y
+is "after a yes" "" "$(files)"
 
 #  ---- The container's data directory, with stand-ins for the server and for mountpoint
 mkdir "$folder/bin" "$folder/data"
 sed "s|^data=.*|data=$folder/data|" "$ZGRID_SOURCE/packaging/container/entrypoint.sh" > "$folder/entrypoint"
 #  shellcheck disable=SC2016 # The stand-ins expand them
-printf '#!/bin/sh\n%s\n' 'echo "$ZGRID_STORAGE_PATH"' > "$folder/bin/zgridd"
+printf '#!/bin/sh\n%s\n' 'echo "${ZGRID_STORAGE_PATH-the default of zgridd}"' > "$folder/bin/zgridd"
 #  shellcheck disable=SC2016
 printf '#!/bin/sh\n%s\n' '[ -n "$VOLUME" ]' > "$folder/bin/mountpoint"
 chmod +x "$folder/bin/"*

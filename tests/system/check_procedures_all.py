@@ -69,7 +69,7 @@ DESTRUCTIVE: list[Step] = [
 ]
 
 #  The functions below follow these sections themselves.
-IN_SCENARIOS = {"Before you start", "Setting up three machines", "Restarting", "Enabling persistence",
+IN_SCENARIOS = {"Before you start", "Setting up three machines", "Restarting", "The data directory",
                 "Enabling authentication on a running cluster"}
 NOT_PROCEDURES = {"Audit log", "Threat model", "Ports", "Sizing", "What is saved", "Requirements", "Checking disk status",
                   "Native clients"}
@@ -148,7 +148,7 @@ def grow_standalone_node(operator: Operator, clients: Clients) -> None:
     operator.run(f"systemctl start zgridd\nexport ZGRID_SERVER=zgrid://{operator.hosts}")
     with contextlib.ExitStack() as stack:
         workers = Workers(stack, clients, f"zgrid://{first.address}/", operator.zgrid)
-        say("doc/storage.md: Enabling persistence")
+        say("doc/storage.md: The data directory")
         operator.configure("storage.path", "/var/lib/zgrid")
         for _ in range(2):
             first.run("systemctl restart zgridd")

@@ -43,7 +43,7 @@ def check_failover(machines: list[Machine], program: str) -> None:
     os.kill(master.pid(), signal.SIGKILL)
     run = "python3 " + first.shell.save("application.py", program + READ_BACK)
     wait("the application works again", lambda: "works" in first.shell.run(f"if {run}; then echo works; fi"), 30)
-    master.run("grep 'create = false' /etc/zgrid/zgrid.conf")
+    master.run("test -e /var/lib/zgrid-state/joined")
 
 
 def play(machines: list[Machine], _: Any) -> None:

@@ -80,6 +80,7 @@ def check_cluster(cluster, scratch):
         twice(cluster, line)
     twice(cluster, "recover --all --accept-data-loss", warns=["will discard"])
     twice(cluster, "recover --force-quorum --accept-data-loss", warns=["will discard"], codes=(1, 1))
+    twice(cluster, "init", codes=(1, 1))
     twice(cluster, "disconnect 999999", codes=(1, 1))
     twice(cluster, "backup %s/saved --fast" % scratch, codes=(0, 2))
     row = cluster.wait_settled(3)["table"][0]

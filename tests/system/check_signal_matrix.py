@@ -31,7 +31,7 @@ def install(system: System) -> None:
             shutil.copy(found, system.path("opt/" + target))
     shutil.copy(os.path.join(SOURCE, "tests/system/signal_counter.py"), system.path("opt"))
     system.write("etc/ld.so.conf", "/opt/lib\n")
-    system.run("ldconfig -X && systemd-run -p Type=notify zgridd")
+    system.run("ldconfig -X && systemd-run -p Type=notify zgridd --in-memory")
 
 
 @contextlib.contextmanager

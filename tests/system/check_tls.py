@@ -57,7 +57,7 @@ class Node:
             ports += ["--set", "%s=tcp://%s:*" % (name, HOST)]
         if one_port:
             endpoint = "tcp://%s:%d" % (HOST, free_ports(HOST, 1)[0])
-            ports += ["--client", endpoint, "--set", "http.endpoint=" + endpoint]
+            ports += ["--in-memory", "--client", endpoint, "--set", "http.endpoint=" + endpoint]
         self.process = subprocess.Popen([BUILD + "/zgridd", "--name", "n1", "--set", "node.keys=" + self.keys, *ports],
                                         stdout=subprocess.PIPE, text=True, env=dict(os.environ, **(env or {})))
         words = dict(word.split("=", 1) for word in self.process.stdout.readline().split()[1:])

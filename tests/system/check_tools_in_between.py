@@ -47,7 +47,7 @@ COMMANDS = {
     "check": NEVER, "check --nagios": NEVER, "ready": NEVER, "safe": NEVER,
     "upgrade": "^format level [1-9]", "upgrade finish": "already uses", "set on_lost refuse": "",
     "map list": r" data$", "map show data": r"^min_sync +1\n(.*\n)*ttl +1h|^ttl +1h", "map set unused ttl 1h": "",
-    "move 0 nobody nowhere": NEVER, "failover nobody": NEVER,
+    "move 0 nobody nowhere": NEVER, "failover nobody": NEVER, "init": NEVER,
     "verify --wait 1s": "32 equal|only one replica: 32", "repair 0 n1 --accept-data-loss --wait 1s": "0 repaired",
     "drain nobody": NEVER, "rebalance --wait 1s": NEVER, "rebalance --dry-run": r"^\d+ moves$",
     "recover 0 --accept-data-loss": NEVER, "whoami": r"^anonymous on n\d", "reload": "",
@@ -207,7 +207,7 @@ def scenario():
     with Cluster(profile="wan", sets={"limits.leave": 600000}) as cluster, Cluster() as others, \
             tempfile.TemporaryDirectory(prefix="zgrid-tools-") as scratch:
         others.add("waiting", "absent", "standalone")
-        waiting = others.start("waiting", "--expect", "3")
+        waiting = others.start("waiting", "--expect", "3", "--witness")  # A witness rejects `init`.
         starting = "tcp://%s:%d" % (waiting.host, waiting.client_port)
         standalone = others.nodes["standalone"].start("--set", "node.peer=")
         standalone.ready()

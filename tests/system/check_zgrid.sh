@@ -410,7 +410,7 @@ run "$ZGRID" -s "udp://127.0.0.1:1" get k
 is "not an endpoint: exit status" 2 "$code"
 
 #  A server that listens only on a UNIX socket has no port for subscribers by default.
-start --client "ipc://$folder/socket"
+start --in-memory --client "ipc://$folder/socket"
 does 3 "" --timeout 1s subscribe news
 matches "no port for subscribers" '.*set its pubsub\.endpoint' "$(err)"
 stop

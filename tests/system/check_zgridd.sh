@@ -19,9 +19,47 @@ matches "a name of its own" "ready client=.* name=[^ ]+ pid=$daemon peer=none no
 stop INT
 is "SIGINT: exit status" 0 "$code"
 
+#  ---- The default data directory
+program=$(realpath "$ZGRIDD")
+mkdir "$folder/work"
+printf '#!/bin/sh\ncd "%s" && exec "%s" "$@"\n' "$folder/work" "$program" > "$folder/in-work"
+chmod +x "$folder/in-work"
+ZGRIDD=$folder/in-work
+start
+stop
+address=$endpoint
+directory=zgrid-127.0.0.1-${address##*:}
+start --client "$address" --in-memory
+stop
+is "port 0 and --in-memory write no files" "" "$(ls "$folder/work")"
+start --client "$address"
+matches "the ready line names the directory" ".* data=$directory" "$ready"
+run "$ZGRID" -s "$endpoint" put k kept
+run "$ZGRIDD" --client "$address"
+matches "an error names both choices" ".*$directory.*--data-dir.*--in-memory.*" "$(err)"
+stop KILL
+start --client "$address"
+run "$ZGRID" -s "$endpoint" get k
+is "a write survives a restart" kept "$(out)"
+stop
+ZGRIDD=$program
+path ()
+{
+    "$@" --print-config | sed -n 's/^    path = //p'
+}
+is "all addresses" '"zgrid-0.0.0.0-3320"' "$(path "$ZGRIDD" --client 'tcp://*:3320' --insecure)"
+is "IPv6" '"zgrid-__1-3320"' "$(path "$ZGRIDD" --client 'tcp://[::1]:3320')"
+is "a UNIX socket" '"zgrid-ipc-_run_z"' "$(path "$ZGRIDD" --client ipc:///run/z)"
+is "no client address" '"zgrid-127.0.0.1-3330"' "$(path "$ZGRIDD" --client none --peer tcp://127.0.0.1:3330)"
+is "an empty variable" '""' "$(path env ZGRID_STORAGE_PATH= "$ZGRIDD")"
+printf 'storage\n    path = ""\n' > "$folder/memory.conf"
+is "an empty setting" '""' "$(path "$ZGRIDD" -c "$folder/memory.conf")"
+run "$ZGRIDD" --data-dir "$folder/data" --in-memory --check-config
+is "contradictory flags" 2 "$code"
+
 #  ---- An address in use
 start
-run "$ZGRIDD" --client "$endpoint"
+run "$ZGRIDD" --in-memory --client "$endpoint"
 is "address in use: exit status" 1 "$code"
 is "address in use: stdout" "" "$(out)"
 matches "address in use: the address is told" ".*$endpoint.*" "$(tr '\n' ' ' < "$folder/err")"

@@ -166,7 +166,7 @@ class Sealed:
         self.url = self.endpoint
 
     def start(self, endpoint):
-        self.process = subprocess.Popen([*self.command, "--client", endpoint], stdout=subprocess.PIPE, text=True)
+        self.process = subprocess.Popen([*self.command, "--in-memory", "--client", endpoint], stdout=subprocess.PIPE, text=True)
         return dict(word.split("=") for word in self.process.stdout.readline().split()[1:])["client"]
 
     def restart(self):

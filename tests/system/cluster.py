@@ -148,6 +148,7 @@ class Node:
         command = self.where + [os.path.join(self.program, "zgridd"), "--name", self.name, "--client",
                                 "tcp://%s:%d" % (self.host, self.client_port), "--set",
                                 "node.peer=tcp://%s:%d" % (self.host, self.port)]
+        command += ["--set", "storage.path="]  # Unlike --in-memory, a later --data-dir overrides this.
         command += self.cluster.flags + list(flags)
         if self.cluster.net:
             command += self.cluster.net.flags(self.name)

@@ -30,6 +30,14 @@ def unit(name):
                 yield [shutil.which(os.path.basename(program))] + words
 
 
+def unit_environment():
+    """The unit's variables. The previous release, which a test links into the machine's bin, has a unit without any."""
+    if os.path.islink(os.path.join(FOLDER, "bin", "zgridd")):
+        return {}
+    with open(os.path.join(FOLDER, "zgridd.service"), encoding="utf-8") as file:
+        return dict(re.findall(r"^Environment=(\w+)=(.*)", file.read(), re.M))
+
+
 def run_oneshot(path, home, overrides=(), replace=lambda text: text, drop_ins=()):
     """Runs the commands of a unit in the environment that systemd gives a system service, which has no HOME."""
     text = ""
@@ -74,7 +82,7 @@ def start():
     with open(LOG, "a", encoding="utf-8") as log, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as told:
         told.bind(path)
         process = subprocess.Popen(next(unit("ExecStart")), stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                   start_new_session=True, env=dict(os.environ, NOTIFY_SOCKET=path))
+                                   start_new_session=True, env=dict(os.environ, **unit_environment(), NOTIFY_SOCKET=path))
         with open(PID, "w", encoding="ascii") as file:
             file.write(str(process.pid))
         told.settimeout(0.1)

@@ -97,6 +97,7 @@ CORE_TESTS += tests/unit/cluster/membership/check_survey
 CORE_TESTS += tests/unit/cluster/membership/check_swim
 
 CORE_TESTS += tests/unit/cluster/consensus/check_bootstrap
+CORE_TESTS += tests/unit/cluster/consensus/check_bootstrap_guard
 CORE_TESTS += tests/unit/cluster/consensus/check_consensus
 CORE_TESTS += tests/unit/cluster/consensus/check_coordinator
 CORE_TESTS += tests/unit/cluster/consensus/check_diverged_members

@@ -28,7 +28,8 @@ export class Server {
   //  Replaces the running server, if there is one, with an empty one at the same address.
   async start(...flags) {
     if (this.process?.kill('SIGKILL')) await once(this.process, 'exit');
-    this.process = spawn(ZGRIDD, ['--client', this.endpoint, ...flags], { stdio: ['ignore', 'pipe', 'ignore'] });
+    this.process = spawn(ZGRIDD, ['--client', this.endpoint, '--set', 'storage.path=', ...flags],
+      { stdio: ['ignore', 'pipe', 'ignore'] });
     [, this.endpoint] = /client=(\S+)/.exec(await once(this.process.stdout, 'data'));
     return this;
   }

@@ -38,7 +38,7 @@ class ServerCase(unittest.TestCase):
 
     def start(self) -> None:
         self.server = subprocess.Popen([self.program, "--client", self.url, "--set", "storage.actors=1", "--set",
-                                        "log.level=error", *self.settings], stdout=subprocess.PIPE)
+                                        "log.level=error", "--set", "storage.path=", *self.settings], stdout=subprocess.PIPE)
         self.assertIn(b"client=", self.server.stdout.readline())
 
     def kill(self) -> None:

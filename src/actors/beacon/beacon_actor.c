@@ -49,6 +49,29 @@ s_send_to_each_address (beacon_t *self, const char *endpoint, bytes_t body)
     return true;
 }
 
+//  A machine can have an address of each family, and its own name may also resolve to a loopback address.
+static uint32_t
+s_count_hosts (void *, const char *endpoint)
+{
+    endpoint_t seed;
+    resolver_answer_t answer;
+    uint32_t ipv4 = 0, ipv6 = 0, loopback = 0;
+    if (endpoint_read_remote (bytes_str (endpoint), &seed)
+        || !resolver_lookup (&seed, RESOLVER_RETRY_MS, &answer))
+        return 1;
+    for (uint32_t at = 0; at < answer.count; at++) {
+        if (!resolver_address_endpoint (&answer.addresses[at], &seed))
+            continue;
+        if (endpoint_is_loopback (&seed))
+            loopback += seed.kind == ENDPOINT_IPV4;
+        else if (seed.kind == ENDPOINT_IPV4)
+            ipv4++;
+        else
+            ipv6++;
+    }
+    return ipv4 ? ipv4 : ipv6 ? ipv6 : loopback;
+}
+
 static void
 s_send_peer (void *arg, node_id_t to, const char *endpoint, bytes_t body)
 {
@@ -255,6 +278,7 @@ s_make (beacon_t *self, const beacon_actor_args_t *given, buf_t *why)
                             .event = s_event,
                             .hand_over = s_hand_over,
                             .offer = s_offer,
+                            .count_hosts = s_count_hosts,
                             .keep = self->words.vote ? s_keep : NULL };
     if (self->links)
         self->cluster = cluster_new (&config, &port, self->lease, actor_moment ().now);
@@ -422,6 +446,10 @@ s_command (void *arg, const char *name)
         return cluster_why (self->cluster);
     if (strcmp (name, "MISSING") == 0) {
         cluster_missing (self->cluster, self->missing, sizeof self->missing);
+        return self->missing;
+    }
+    if (strcmp (name, "SEEDS") == 0) {
+        cluster_describe_seeds (self->cluster, self->missing, sizeof self->missing);
         return self->missing;
     }
     if (strcmp (name, "UNWATCH") == 0)

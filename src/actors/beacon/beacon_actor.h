@@ -5,6 +5,7 @@
 //    ENDPOINT    Returns the endpoint for other beacons, with the actual port, or "" if there is none
 //    WHY         Returns the reason why the cluster has rejected this node
 //    MISSING     Returns the voters that a restarted member is waiting for
+//    SEEDS       Returns the nodes that keep a new cluster from being bootstrapped
 //    LEAVE       Starts leaving the cluster. beacon_status_t shows the progress
 //    HAND_OVER   Starts a planned stop, which keeps the member's data and vote. See stop_status_t
 //    UNWATCH     Stops the watchdog, so that the threads that it watches can be destroyed

@@ -23,12 +23,14 @@
 #include "host/journald.h"
 #include "host/threads.h"
 #include "cmd/zgrid/command_line/near.h"
+#include "data_dir.h"
 #include "notify.h"
 
 //  A daemon's default endpoint; an embedded node has none
 #define CLIENT_STANDARD "tcp://127.0.0.1:3320"
 #define CLIENT_SENTINEL "tcp://127.0.0.1:26379"
 #define FLAGS_MAX 256
+#define PATH_NOT_CHOSEN "(default)" // The value of storage.path until the client address is known
 
 #define KEPT_MAX (32 << 20) // Unused memory that malloc keeps at the end of an arena
 #define KEPT_MIN (256 << 10)
@@ -43,6 +45,7 @@ typedef struct {
     const char *names[FLAGS_MAX]; // NULL, or the setting's name: then the flag has only the value
     int flag_count;
     bool check, print, sentinel;
+    char default_dir[DATA_DIR_MAX]; // Empty unless the node uses it
 } start_plan_t;
 
 static const char s_help[] =
@@ -66,7 +69,9 @@ static const char s_help[] =
     "  -h, --help            Show this help\n"
     "\n"
     "Persistence:\n"
-    "  --data-dir DIR        Persist data in DIR (default: memory only). Alias: --path\n"
+    "  --data-dir DIR        Store data in DIR. Alias: --path. The default is ./zgrid-HOST-PORT, named\n"
+    "                        after the client address; with port 0, data is kept only in memory\n"
+    "  --in-memory           Write no files. The data is lost when the server stops\n"
     "  --adopt               Start from a copied directory whose original will never be used again\n"
     "  --new-member          Join the cluster that a copied directory came from, as a new member.\n"
     "                        Alias: --new-folder\n"
@@ -76,8 +81,9 @@ static const char s_help[] =
     "  --peer ENDPOINT       Listen address for other members (default: run standalone)\n"
     "  --seeds ENDPOINT,...  Peer addresses of members to join. Without --seeds or --expect,\n"
     "                        the node bootstraps a one-member cluster\n"
-    "  --expect N            Bootstrap a cluster once N new nodes have found each other\n"
-    "  --bootstrap           Bootstrap a one-member cluster if no seed responds\n"
+    "  --expect N            Bootstrap a cluster once N new nodes have found each other. With\n"
+    "                        persistence, every seed must be among them; see also zgrid init\n"
+    "  --bootstrap           Bootstrap a one-member cluster if no seed responds. Use it only once\n"
     "  --discover INTERFACE  Find seeds by UDP broadcast on this network interface\n"
     "  --zone ZONE           Failure domain; replicas are placed in different zones\n"
     "  --weight WEIGHT       Relative share of the data, 1 to 1000 (default: 100)\n"
@@ -86,6 +92,7 @@ static const char s_help[] =
     "\n"
     "When the server is ready, it prints one line to stdout:\n"
     "ready client=ENDPOINT name=NAME pid=PID peer=ENDPOINT node=ID [redis=ENDPOINT] [http=ENDPOINT]\n"
+    "      [data=DIR]\n"
     "\n"
     "SIGTERM or SIGINT stops the server. A cluster member without a data directory first moves its data\n"
     "to other members; a second signal then exits immediately. One with a data directory keeps its data,\n"
@@ -140,6 +147,7 @@ static const struct {
     { "new-folder", "storage.new_folder", "true" },
     { "new-member", "storage.new_folder", "true" },
     { "accept-data-loss", "storage.accept_loss", "true" },
+    { "in-memory", "storage.path", "" },
 };
 #define SHORTS (sizeof s_shorts / sizeof s_shorts[0])
 
@@ -164,6 +172,17 @@ s_options (struct option *options)
                                         alias ? options[at - 1].val : SHORT + (int) at };
     }
     memcpy (options + SHORTS, longs, sizeof longs);
+}
+
+//  The last flag would win, which could silently turn persistence off.
+static bool
+s_has_storage_conflict (const start_plan_t *plan)
+{
+    bool in_memory = false, on_disk = false;
+    for (int at = 0; at < plan->flag_count; at++)
+        if (plan->names[at] && strcmp (plan->names[at], "storage.path") == 0)
+            *(*plan->flags[at] ? &on_disk : &in_memory) = true;
+    return in_memory && on_disk;
 }
 
 //  -1: continue; else: the exit code.
@@ -218,6 +237,8 @@ s_parse (start_plan_t *plan, int argc, char **argv)
     }
     if (!room)
         return s_usage ("too many options", "");
+    if (s_has_storage_conflict (plan))
+        return s_usage ("--in-memory and --data-dir cannot be used together", "");
     if (optind < argc && near_has_dash (argv[optind]))
         fprintf (stderr, "zgridd: %s: %s\n", argv[optind], NEAR_DASH);
     return optind < argc ? s_usage ("unexpected argument: ", argv[optind]) : -1;
@@ -235,13 +256,28 @@ s_set (zgrid_node_t *node, const char *name, const char *flag)
     return status;
 }
 
+//  An empty ZGRID_STORAGE_PATH turns off the default directory without overriding the configuration file,
+//  which is what the systemd unit and the container need.
+static int
+s_choose_data_dir (zgrid_node_t *node, start_plan_t *plan)
+{
+    if (strcmp (zgrid_node_setting (node, "storage.path"), PATH_NOT_CHOSEN) != 0)
+        return ZGRID_OK;
+    if (!getenv ("ZGRID_STORAGE_PATH"))
+        data_dir_name (zgrid_node_setting (node, "node.client"), zgrid_node_setting (node, "node.peer"),
+                       plan->default_dir);
+    return zgrid_node_set (node, "storage.path", plan->default_dir);
+}
+
 //  Applies defaults, file, environment and flags in this order. Prints errors.
 static int
-s_settings (zgrid_node_t *node, const start_plan_t *plan)
+s_settings (zgrid_node_t *node, start_plan_t *plan)
 {
     int status = zgrid_node_set (node, "node.client", plan->sentinel ? CLIENT_SENTINEL : CLIENT_STANDARD);
     if (status == ZGRID_OK)
         status = zgrid_node_set (node, "log.level", "info");
+    if (status == ZGRID_OK)
+        status = zgrid_node_set (node, "storage.path", PATH_NOT_CHOSEN);
     if (status == ZGRID_OK && plan->file) {
         status = zgrid_node_load (node, plan->file);
         if (status != ZGRID_OK) {
@@ -254,6 +290,8 @@ s_settings (zgrid_node_t *node, const start_plan_t *plan)
         status = zgrid_node_environment (node);
     for (int at = 0; at < plan->flag_count && status == ZGRID_OK; at++)
         status = s_set (node, plan->names[at], plan->flags[at]);
+    if (status == ZGRID_OK)
+        status = s_choose_data_dir (node, plan);
     if (status == ZGRID_OK)
         status = zgrid_node_check (node);
     //  The start reports these with status 1, after which systemd tries again. That helps if a file or the
@@ -480,9 +518,21 @@ s_keep_memory (zgrid_node_t *node)
 #endif
 }
 
+//  The user never asked for the default directory, and may not know how to choose another.
+static void
+s_print_start_error (const char *error, const start_plan_t *plan)
+{
+    fprintf (stderr, "zgridd: %s\n", error);
+    if (*plan->default_dir && strstr (error, plan->default_dir))
+        fprintf (stderr,
+                 "zgridd: %s is the default data directory; choose another with --data-dir DIR, or pass "
+                 "--in-memory to store nothing on disk\n",
+                 plan->default_dir);
+}
+
 //  -1: the node serves; else the exit code.
 static int
-s_start (zgrid_node_t *node)
+s_start (zgrid_node_t *node, const start_plan_t *plan)
 {
     watch_t watch = { .node = node };
     if (!s_begin_watch (&watch)) {
@@ -499,12 +549,12 @@ s_start (zgrid_node_t *node)
         return EXIT_DONE;
     }
     if (status != ZGRID_OK)
-        fprintf (stderr, "zgridd: %s\n", zgrid_node_error (node));
+        s_print_start_error (zgrid_node_error (node), plan);
     return status == ZGRID_OK ? -1 : EXIT_FAILED;
 }
 
 static int
-s_serve (zgrid_node_t **node_p)
+s_serve (zgrid_node_t **node_p, const start_plan_t *plan)
 {
     zgrid_node_t *node = *node_p;
     sigset_t set;
@@ -512,7 +562,7 @@ s_serve (zgrid_node_t **node_p)
     pthread_sigmask (SIG_BLOCK, &set, NULL);
     signal (SIGPIPE, SIG_IGN);
     notify ("STATUS=Joining the cluster");
-    int code = s_start (node);
+    int code = s_start (node, plan);
     if (code >= 0)
         return code;
     const char *endpoint = zgrid_node_endpoint (node), *peer = zgrid_node_peer (node);
@@ -523,9 +573,11 @@ s_serve (zgrid_node_t **node_p)
     const char *http = zgrid_node_http (node);
     if (journald_is_connected (STDOUT_FILENO))
         fputs (JOURNALD_INFO, stdout); // The unit logs lines without a priority as errors.
-    printf ("ready client=%s name=%s pid=%ld peer=%s node=%s%s%s%s%s\n", *endpoint ? endpoint : "none",
+    printf ("ready client=%s name=%s pid=%ld peer=%s node=%s%s%s%s%s", *endpoint ? endpoint : "none",
             name ? name : "", (long) getpid (), *peer ? peer : "none", zgrid_node_id (node),
             *redis ? " redis=" : "", redis, *http ? " http=" : "", http);
+    data_dir_print (zgrid_node_setting (node, "storage.path"));
+    putchar ('\n');
     fflush (stdout);
     code = s_wait (node, &set);
     notify_stopping ();
@@ -570,7 +622,7 @@ main (int argc, char **argv)
     else if (code == EXIT_DONE && plan.check)
         fprintf (stderr, "zgridd: the configuration is valid\n");
     else if (code == EXIT_DONE)
-        code = s_serve (&node);
+        code = s_serve (&node, &plan);
     zgrid_node_destroy (&node);
     return code;
 }

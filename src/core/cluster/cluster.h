@@ -62,6 +62,7 @@ typedef struct {
     bool found_at_once;       // No other node can know this address: do not wait for calls
     bool awaits_restore;      // A cluster that this node bootstraps keeps clients out until it is restored
     bool join_only;           // Never bootstrap an empty cluster, whatever the other fields say
+    bool has_joined;          // It has lost its data, so only `zgrid init` lets it bootstrap a cluster
     uint32_t expect;          // Found a cluster of so many nodes; 0: do not
     const char *const *seeds; // Beacon endpoints; none: found a cluster of one
     uint32_t seeds_count;
@@ -110,6 +111,8 @@ typedef struct {
     bool (*keep) (void *arg, const cluster_vote_t *vote);
     //  PEER_OFFER_PLEASE, as hand_over: storage_offer shall be called. May be NULL.
     void (*offer) (void *arg, uint32_t partition, uint64_t epoch);
+    //  The number of machines that a seed's host name stands for. May be NULL, which means one.
+    uint32_t (*count_hosts) (void *arg, const char *endpoint);
 } cluster_port_t;
 
 //  config is copied, seeds included. The lease is written to `lease`, which must live as long. NULL without
@@ -127,6 +130,10 @@ void
 //  many.
 void
     cluster_add_seed (cluster_t *self, const char *endpoint);
+
+//  Lists the nodes that keep a persistent cluster from being bootstrapped, each with the reason.
+void
+    cluster_describe_seeds (const cluster_t *self, char *text, size_t room);
 
 //  Its address refused a connection, or another process answered there: counts as silence for `detection`
 //  (replication 4).
@@ -164,6 +171,7 @@ cluster_set_applied (cluster_t *self, uint64_t version);
 //    "rebalance" | "rebalance" "pause"|"resume" | "rebalance" "rate" BYTES_A_SECOND: the text of the answer
 //    says how many moves are planned
 //    "recover" P|"all" "accept-data-loss" | "refound" "accept-data-loss" (this node alone)
+//    "init": this node bootstraps an empty cluster without waiting for its seeds
 //  Returns a number that cluster_answer is asked for; 0: refused at once (too many are open).
 uint64_t
     cluster_admin (cluster_t *self, const bytes_t *words, size_t count, uint64_t now);

@@ -109,8 +109,10 @@ cluster_receive (cluster_t *self, bytes_t body, uint64_t now)
         cluster_refuse (self, 0, "not a valid peer message");
         return;
     }
-    if (head.from == self->id)
-        return; // Its own address is among the seeds
+    if (head.from == self->id) {
+        bootstrap_on_own_message (self, &reader);
+        return;
+    }
     peer_t *sender = head.cluster == self->cluster ? peer_find (self, head.from) : NULL;
     if (sender)
         sender->liveness.message_at = self->now;

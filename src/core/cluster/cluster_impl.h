@@ -225,6 +225,8 @@ typedef struct {
     uint64_t heard_at; // 0: never
     uint64_t added_at;
     node_id_t promise; // The node it would found a cluster with; 0: none yet
+    uint64_t seed_bit;   // Stands for this seed in `reached_by` and `own_seeds`
+    uint64_t reached_by; // The seeds that are other addresses of this node
     bool seed;
     uint8_t level;   // The newest format level that it knows
     member_t member; // Once it has answered
@@ -451,7 +453,9 @@ struct cluster {
     gone_t *gone; // A ring buffer
     uint32_t gone_count, gone_next;
     contact_t *contacts;
-    uint32_t contacts_count, contacts_room;
+    uint32_t contacts_count, contacts_room, seeds_count;
+    uint64_t own_seeds; // The seeds that have turned out to be addresses of this node
+    bool is_init_requested;
     uint64_t meet_at;
     uint64_t began_at;
     uint64_t called_at;                 // Last call by a member of a cluster: no new cluster is founded then
@@ -844,6 +848,12 @@ void
     bootstrap_tick (cluster_t *self);
 uint64_t
     bootstrap_next (const cluster_t *self);
+//  Handles a message that this node has sent to itself through one of its seeds.
+void
+    bootstrap_on_own_message (cluster_t *self, mp_reader_t *reader);
+//  Carries out `zgrid init`. Returns a status, and sets *why to the reason for it.
+[[nodiscard]] unsigned
+    bootstrap_init (cluster_t *self, const char **why);
 //  Sends MEET to one address.
 void
     bootstrap_meet (cluster_t *self, node_id_t to, const char *endpoint);

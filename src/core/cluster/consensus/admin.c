@@ -785,6 +785,14 @@ s_refound (cluster_t *self, admin_t *admin)
         s_settle (self, admin, ZGRID_NOMEM, "out of memory");
 }
 
+static void
+s_init (cluster_t *self, admin_t *admin)
+{
+    const char *why;
+    unsigned status = bootstrap_init (self, &why);
+    s_settle (self, admin, status, why);
+}
+
 //  A coordinator of the previous release would reply that the cluster already has the newest level. So the
 //  member that receives the request checks first which members are in the way.
 static bool
@@ -848,6 +856,8 @@ cluster_admin (cluster_t *self, const bytes_t *words, size_t count, uint64_t now
                   "this node has left the cluster; send the request to a current member");
     else if (s_is_refound (words, count))
         s_refound (self, admin);
+    else if (count == 1 && bytes_is (words[0], "init"))
+        s_init (self, admin);
     else if (count <= 2 && bytes_is (words[0], "failover"))
         s_fail_over (self, admin, count == 2 ? &words[1] : NULL);
     else if (!s_cannot_upgrade (self, admin, words, count))

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "bootstrap_guard.h"
 #include "cluster/membership/admission.h"
 #include "cluster/membership/agreed_settings.h"
 #include "cluster/cluster_impl.h"
@@ -11,17 +12,9 @@
 #include "cluster/view/map_change.h"
 #include "cluster/placement/voters.h"
 
-#define CALL_PERIODS 4 // How long a founder waits for its seeds, and for members that know its address
-#define CALL_MS UINT64_C (600000) // How long former members are called
-#define CONTACT_PERIODS 10        // An address that has not answered so many times is dropped
-#define JOIN_PERIODS 20           // So is a cluster whose members do not answer
-
-static uint64_t
-s_period (const cluster_t *self)
-{
-    uint64_t period = self->config.timing.lease / 2;
-    return period < 10 ? 10 : period > 1000 ? 1000 : period;
-}
+#define CALL_PERIODS 4     // How long a founder waits for its seeds, and for members that know its address
+#define CONTACT_PERIODS 10 // An address that has not answered so many times is dropped
+#define JOIN_PERIODS 20    // So is a cluster whose members do not answer
 
 //  ------------------------------------------------------------------------------------------------
 //  Contacts
@@ -69,8 +62,11 @@ cluster_add_seed (cluster_t *self, const char *endpoint)
     contact_t *contact = s_contact_at (self, endpoint);
     if (!contact && self->contacts_count < CLUSTER_SEEDS_MAX)
         contact = s_contact_add (self, 0, endpoint);
-    if (contact)
-        contact->seed = true;
+    if (!contact || contact->seed)
+        return;
+    contact->seed = true;
+    if (self->seeds_count < CLUSTER_SEEDS_MAX)
+        contact->seed_bit = UINT64_C (1) << self->seeds_count++;
 }
 
 typedef struct {
@@ -106,19 +102,14 @@ s_contacted (cluster_t *self, const meeting_t *meeting)
     return contact;
 }
 
-static bool
-s_fresh (const cluster_t *self, const contact_t *contact)
-{
-    return contact->id && contact->heard_at && self->now - contact->heard_at <= 4 * s_period (self);
-}
-
 //  The fresh contact with the smallest ID, or NULL.
 static const contact_t *
 s_smallest (const cluster_t *self)
 {
     const contact_t *smallest = NULL;
     for (uint32_t index = 0; index < self->contacts_count; index++)
-        if (s_fresh (self, &self->contacts[index]) && (!smallest || self->contacts[index].id < smallest->id))
+        if (bootstrap_is_fresh (self, &self->contacts[index])
+            && (!smallest || self->contacts[index].id < smallest->id))
             smallest = &self->contacts[index];
     return smallest;
 }
@@ -135,7 +126,7 @@ s_expects_many (const cluster_t *self)
 static void
 s_forget_silent (cluster_t *self)
 {
-    uint64_t patience = CONTACT_PERIODS * s_period (self);
+    uint64_t patience = CONTACT_PERIODS * bootstrap_period (self);
     uint32_t kept = 0;
     for (uint32_t index = 0; index < self->contacts_count; index++) {
         contact_t *contact = &self->contacts[index];
@@ -154,9 +145,17 @@ s_forget_silent (cluster_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  Messages out
 
-//  id and endpoint of further nodes to ask: voters, or those that this node has met itself.
 static void
-s_add_others (cluster_t *self)
+s_add_node (cluster_t *self, node_id_t id, const char *endpoint)
+{
+    wire_add_uint (&self->list, id);
+    wire_add_text (&self->list, endpoint);
+}
+
+//  Lists more nodes to ask: the voters, or those that this node has met. Unless `seed` is empty, this node
+//  lists itself under that address too.
+static void
+s_add_others (cluster_t *self, const char *seed)
 {
     if (self->known) {
         node_id_t voters[2 * VIEW_VOTERS_MAX];
@@ -164,44 +163,53 @@ s_add_others (cluster_t *self)
         wire_add_array (&self->list, (uint32_t) (2 * count));
         for (size_t index = 0; index < count; index++) {
             const peer_t *peer = peer_find (self, voters[index]);
-            wire_add_uint (&self->list, voters[index]);
-            wire_add_text (&self->list, peer ? peer->endpoint : "");
+            s_add_node (self, voters[index], peer ? peer->endpoint : "");
         }
         return;
     }
     const contact_t *others[CLUSTER_OTHERS_MAX] = { s_smallest (self) };
-    uint32_t count = s_expects_many (self) && others[0], most = count ? 1 : CLUSTER_OTHERS_MAX;
+    uint32_t own = *seed != 0, count = s_expects_many (self) && others[0];
+    uint32_t most = count ? 1 : CLUSTER_OTHERS_MAX - own;
     for (uint32_t index = 0; index < self->contacts_count && count < most; index++)
-        if (s_fresh (self, &self->contacts[index]))
+        if (bootstrap_is_fresh (self, &self->contacts[index]))
             others[count++] = &self->contacts[index];
-    wire_add_array (&self->list, 2 * count);
-    for (uint32_t index = 0; index < count; index++) {
-        wire_add_uint (&self->list, others[index]->id);
-        wire_add_text (&self->list, others[index]->endpoint);
-    }
+    wire_add_array (&self->list, 2 * (count + own));
+    for (uint32_t index = 0; index < count; index++)
+        s_add_node (self, others[index]->id, others[index]->endpoint);
+    if (own)
+        s_add_node (self, self->id, seed);
 }
 
-//  Sends MEET or MEET_ANSWER.
+//  Sends MEET or MEET_ANSWER, with the nodes in self->list.
 static void
 s_send_meet (cluster_t *self, peer_type_t type, node_id_t to, const char *endpoint, uint64_t cluster)
 {
     buf_t member = BUF_INIT;
     member_encode_fixed (&self->config.self, &member);
-    buf_reset (&self->list);
-    if (type == PEER_MEET_ANSWER)
-        s_add_others (self);
-    else
-        wire_add_array (&self->list, 0);
     meet_msg_t meet = { .partitions = self->config.partitions,
                         .member = buf_bytes (&member),
                         .known_version = self->known && self->listed ? self->known->view->version : 0,
-                        .promise = self->promise,
+                        .promise = !self->promise && self->config.has_joined ? BOOTSTRAP_NOT_NEW
+                                                                             : self->promise,
                         .others = buf_bytes (&self->list),
                         .has_identity = true,
                         .identity = about_identity (self) };
     if (!member.failed && !self->list.failed)
         cluster_send_at (self, to, endpoint, cluster, &(peer_message_t) { type, .meet = meet });
     buf_clear (&member);
+}
+
+static void
+s_answer (cluster_t *self, const meeting_t *meeting, uint64_t cluster)
+{
+    char own[CLUSTER_ENDPOINT_MAX], seed[CLUSTER_ENDPOINT_MAX];
+    member_endpoint (&self->config.self, own);
+    if (!cluster_copy_text (bootstrap_addressed_seed (meeting->meet), seed, sizeof seed)
+        || strcmp (seed, own) == 0)
+        seed[0] = 0;
+    buf_reset (&self->list);
+    s_add_others (self, seed);
+    s_send_meet (self, PEER_MEET_ANSWER, meeting->member.id, meeting->endpoint, cluster);
 }
 
 //  True if this node's data directory ties it to a cluster. It names that cluster even before it is running,
@@ -224,6 +232,11 @@ s_cluster (const cluster_t *self)
 void
 bootstrap_meet (cluster_t *self, node_id_t to, const char *endpoint)
 {
+    bool names_seed = !to && self->state == CLUSTER_MEETING; // See bootstrap_guard.c
+    buf_reset (&self->list);
+    wire_add_array (&self->list, names_seed ? 2 : 0);
+    if (names_seed)
+        s_add_node (self, 0, endpoint);
     s_send_meet (self, PEER_MEET, to, endpoint, s_cluster (self));
 }
 
@@ -234,7 +247,8 @@ s_meet_all (cluster_t *self)
         bootstrap_meet (self, self->contacts[index].id, self->contacts[index].endpoint);
     //  Another process may be at a seed's address by now
     for (uint32_t index = 0; index < self->contacts_count; index++)
-        if (self->contacts[index].seed && self->contacts[index].id && !s_fresh (self, &self->contacts[index]))
+        if (self->contacts[index].seed && self->contacts[index].id
+            && !bootstrap_is_fresh (self, &self->contacts[index]))
             bootstrap_meet (self, 0, self->contacts[index].endpoint);
 }
 
@@ -282,7 +296,7 @@ s_level (const cluster_t *self)
 {
     uint8_t level = self->config.level;
     for (uint32_t index = 0; index < self->contacts_count; index++)
-        if (s_fresh (self, &self->contacts[index]) && self->contacts[index].level < level)
+        if (bootstrap_is_fresh (self, &self->contacts[index]) && self->contacts[index].level < level)
             level = self->contacts[index].level;
     return level;
 }
@@ -381,7 +395,7 @@ s_found (cluster_t *self)
     for (uint32_t index = 0; index < self->contacts_count && view->members_count < VIEW_MEMBERS_MAX;
          index++) {
         const contact_t *contact = &self->contacts[index];
-        if (s_fresh (self, contact) && contact->promise == self->id)
+        if (bootstrap_is_fresh (self, contact) && contact->promise == self->id)
             whole &= s_add_member (view, &contact->member);
     }
     if (!whole) {
@@ -398,25 +412,32 @@ s_found (cluster_t *self)
     s_begin_cluster (self, view);
 }
 
+//  The number of nodes that have met, including this one.
+static uint32_t
+s_count_met (const cluster_t *self)
+{
+    uint32_t met = 1;
+    for (uint32_t index = 0; index < self->contacts_count; index++)
+        met += bootstrap_is_fresh (self, &self->contacts[index]);
+    return met;
+}
+
 //  Once in its life, when as many as expected have met, a node promises to found with the smallest id.
 static void
 s_promise (cluster_t *self)
 {
-    uint32_t met = 1;
-    for (uint32_t index = 0; index < self->contacts_count; index++)
-        met += s_fresh (self, &self->contacts[index]);
     const contact_t *founder = s_smallest (self);
     if (founder && founder->id > self->id)
         founder = NULL;
     bool follows = s_expects_many (self) && founder && founder->promise == founder->id;
-    if (met < self->config.expect && !follows) {
+    if (!follows && (s_count_met (self) < self->config.expect || !bootstrap_all_are_new (self))) {
         self->met_at = CLUSTER_NEVER;
         return;
     }
     //  Waits a moment: if more than expected are there, they must not become two clusters
     if (self->met_at == CLUSTER_NEVER)
         self->met_at = self->now;
-    if (self->config.expect > 1 && self->now - self->met_at < s_period (self))
+    if (self->config.expect > 1 && self->now - self->met_at < bootstrap_period (self))
         return;
     self->promise = founder ? founder->id : self->id;
     self->promised_at = self->now;
@@ -431,15 +452,19 @@ s_promised (cluster_t *self)
 {
     uint32_t count = 1;
     for (uint32_t index = 0; index < self->contacts_count; index++)
-        count += s_fresh (self, &self->contacts[index]) && self->contacts[index].promise == self->id;
+        count += bootstrap_is_fresh (self, &self->contacts[index])
+                 && self->contacts[index].promise == self->id;
     if (count * 2 <= self->config.expect) {
         self->majority_at = CLUSTER_NEVER;
         return false;
     }
     if (self->majority_at == CLUSTER_NEVER)
         self->majority_at = self->now;
-    return (count >= self->config.expect && !s_expects_many (self))
-           || self->now - self->majority_at >= 2 * s_period (self);
+    //  All seeds are up, so a persistent cluster can have its full number of replicas from the first write.
+    bool is_complete = count >= self->config.expect
+                       && (!bootstrap_is_persistent (self) || count >= s_count_met (self));
+    return (is_complete && !s_expects_many (self))
+           || self->now - self->majority_at >= 2 * bootstrap_period (self);
 }
 
 static bool
@@ -457,7 +482,7 @@ static bool
 s_has_waited (const cluster_t *self)
 {
     return (self->config.found_at_once && !s_has_seeds (self))
-           || self->now - self->began_at >= CALL_PERIODS * s_period (self);
+           || self->now - self->began_at >= CALL_PERIODS * bootstrap_period (self);
 }
 
 //  Another node is about to found a cluster alone as well: the smallest id wins, and the others join it a
@@ -465,14 +490,23 @@ s_has_waited (const cluster_t *self)
 static bool
 s_gives_way (const cluster_t *self)
 {
-    if (self->config.before || self->now - self->began_at >= 2 * CALL_PERIODS * s_period (self))
+    if (self->config.before || self->now - self->began_at >= 2 * CALL_PERIODS * bootstrap_period (self))
         return false;
     for (uint32_t index = 0; index < self->contacts_count; index++) {
         const contact_t *contact = &self->contacts[index];
-        if (s_fresh (self, contact) && contact->promise == contact->id && contact->id < self->id)
+        if (bootstrap_is_fresh (self, contact) && contact->promise == contact->id && contact->id < self->id)
             return true;
     }
     return false;
+}
+
+//  True if this node bootstraps a cluster even though some seeds do not answer. A setting stays in the
+//  configuration after the first start, so it does not count for a node that has lost its data.
+static bool
+s_is_ordered (const cluster_t *self)
+{
+    return self->config.before || self->is_init_requested
+           || (self->config.bootstrap && !self->config.has_joined);
 }
 
 //  Alone, at once or after a while.
@@ -483,7 +517,8 @@ s_try_alone (cluster_t *self)
         self->promise = self->id; // Tells the others
         self->promised_at = self->now;
     }
-    if (s_has_waited (self) && !s_gives_way (self))
+    if (s_has_waited (self) && !s_gives_way (self)
+        && (s_is_ordered (self) || !bootstrap_meets_former_member (self)))
         s_found (self);
 }
 
@@ -493,18 +528,18 @@ static bool
 s_waits_in_vain (const cluster_t *self)
 {
     return self->state == CLUSTER_JOINING && !self->founding && !self->reg.accepted && !self->returns
-           && self->now - self->joining_at > JOIN_PERIODS * s_period (self);
+           && self->now - self->joining_at > JOIN_PERIODS * bootstrap_period (self);
 }
 
 static void
 s_try_to_found (cluster_t *self)
 {
     const cluster_config_t *config = &self->config;
-    if ((config->join_only && !config->before)
-        || (self->called_at && self->now - self->called_at < CONTACT_PERIODS * s_period (self)))
+    if ((config->join_only && !config->before) || (config->has_joined && !s_is_ordered (self))
+        || (self->called_at && self->now - self->called_at < CONTACT_PERIODS * bootstrap_period (self)))
         return;
     if (self->state == CLUSTER_MEETING
-        && (config->before || config->bootstrap || (config->expect <= 1 && !s_has_seeds (self)))) {
+        && (s_is_ordered (self) || (config->expect <= 1 && !s_has_seeds (self)))) {
         s_try_alone (self);
         return;
     }
@@ -526,7 +561,7 @@ bootstrap_tick (cluster_t *self)
 {
     if (self->state > CLUSTER_JOINING || self->now < self->meet_at)
         return;
-    self->meet_at = self->now + s_period (self);
+    self->meet_at = self->now + bootstrap_period (self);
     s_forget_silent (self);
     s_try_to_found (self);
     if (s_waits_in_vain (self))
@@ -542,100 +577,7 @@ bootstrap_next (const cluster_t *self)
 }
 
 //  ------------------------------------------------------------------------------------------------
-//  Calling absent nodes
-
-//  SUSPECT by agreement, or in this node's own view: without a majority, and so without a lease, nothing can
-//  be agreed on, and another process may be at any address.
-static bool
-s_is_silent (const cluster_t *self, const peer_t *peer)
-{
-    return member_is (self->known->view, peer->id, MEMBER_SUSPECT) || peer->liveness.gone_at
-           || self->leased_until <= self->now;
-}
-
-static bool
-s_is_member_at (const cluster_t *self, const char *endpoint)
-{
-    for (uint32_t index = 0; index < self->peers_count; index++)
-        if (strcmp (self->peers[index].endpoint, endpoint) == 0 && !s_is_silent (self, &self->peers[index]))
-            return true;
-    return false;
-}
-
-//  The address at that index among those to call: seeds, former members, silent members. NULL: none.
-static const char *
-s_callee (const cluster_t *self, uint32_t place)
-{
-    const char *endpoint = NULL;
-    if (place < self->contacts_count) {
-        const contact_t *contact = &self->contacts[place];
-        //  It may be a member under another name
-        if (contact->seed && !(contact->id && view_member (self->known->view, contact->id)))
-            endpoint = contact->endpoint;
-    } else if ((place -= self->contacts_count) < self->gone_count) {
-        if (self->now - self->gone[place].at < CALL_MS)
-            endpoint = self->gone[place].endpoint;
-    } else if ((place -= self->gone_count) < self->peers_count && self->peers[place].id != self->id
-               && s_is_silent (self, &self->peers[place]))
-        return self->peers[place].endpoint;
-    return endpoint && !s_is_member_at (self, endpoint) ? endpoint : NULL;
-}
-
-void
-bootstrap_call (cluster_t *self)
-{
-    if (self->now < self->meet_at)
-        return;
-    self->meet_at = self->now + s_period (self);
-    uint32_t count = self->contacts_count + self->gone_count + self->peers_count;
-    for (uint32_t tried = 0, called = 0; tried < count && called < CLUSTER_CALLS_MAX; tried++) {
-        const char *endpoint = s_callee (self, self->call_next++ % count);
-        if (endpoint) {
-            bootstrap_meet (self, 0, endpoint);
-            called++;
-        }
-    }
-}
-
-//  No lease for a long time: the known voters may be outdated. Another member may have a newer view, and the
-//  coordinator may have removed this node.
-void
-bootstrap_query_members (cluster_t *self)
-{
-    if (!heartbeat_self (self) || self->now - self->known_at < self->config.timing.lease
-        || self->leased_until + self->config.timing.lease > self->now || self->peers_count < 2)
-        return;
-    //  Both questions go round all peers: who has started again does not know a former member's address, and
-    //  only MEET names it
-    uint32_t turn = self->rotation++, met = turn / 4;
-    bool meets = turn % 4 == 3;
-    peer_t *peer = &self->peers[(meets ? met : turn - met) % self->peers_count];
-    if (peer->id == self->id)
-        return;
-    if (meets)
-        bootstrap_meet (self, 0, peer->endpoint); // Another process may be there now: all members may have
-                                                  // been replaced
-    else
-        heartbeat_fetch (self, peer);
-}
-
-//  The coordinator is one of the voters.
-void
-bootstrap_return (cluster_t *self)
-{
-    const edition_t *newest = self->reg.accepted ? self->reg.accepted : self->known;
-    node_id_t voters[2 * VIEW_VOTERS_MAX];
-    size_t count = newest && self->returns ? view_voters (newest->view, voters) : 0;
-    for (size_t index = 0; index < count; index++) {
-        const peer_t *peer = peer_find (self, voters[index]);
-        if (peer && peer->id != self->id)
-            bootstrap_meet (self, peer->id, peer->endpoint);
-    }
-    //  The only voter asks one member at a time. It names no ID, so that a successor answers too.
-    const peer_t *asked = self->alone_until ? &self->peers[self->rotation++ % self->peers_count] : NULL;
-    if (asked && asked->id != self->id)
-        bootstrap_meet (self, 0, asked->endpoint);
-}
+//  Messages in
 
 //  Another cluster was found at a known address, or has called this one.
 static void
@@ -656,9 +598,6 @@ s_receive_foreign (cluster_t *self, node_id_t from, const char *endpoint)
     self->foreign_told_at = self->now;
     cluster_event (self, EVENT_FOREIGN, UINT32_MAX, from, self->foreign);
 }
-
-//  ------------------------------------------------------------------------------------------------
-//  Messages in
 
 static bool
 s_read (node_id_t from, const meet_msg_t *meet, meeting_t *meeting)
@@ -691,6 +630,9 @@ s_accept_others (cluster_t *self, meeting_t *meeting)
         if (!mp_uint (&meeting->others, &id) || !mp_bytes (&meeting->others, &text)
             || !cluster_copy_text (text, endpoint, sizeof endpoint))
             return false;
+        contact_t *sender = id == meeting->member.id ? s_contact_id (self, id) : nullptr;
+        if (sender)
+            sender->reached_by |= bootstrap_seed_bit (self, text);
         if (id == 0 || id == self->id || text.size == 0 || s_contact_id (self, id)
             || s_contact_at (self, endpoint))
             continue;
@@ -756,8 +698,7 @@ s_receive_stranger (cluster_t *self, const meeting_t *meeting)
         //  A former member: the newer view tells it that it was removed
         heartbeat_publish_at (self, id, meeting->endpoint);
     else if (meeting->meet->partitions != view->partitions)
-        s_send_meet (self, PEER_MEET_ANSWER, id, meeting->endpoint,
-                     self->cluster); // It tells the right number
+        s_answer (self, meeting, self->cluster); // It tells the right number
     else if (why)
         s_refuse (self, id, meeting->endpoint, why);
     else if (gone_has (self, id) && !member_starts (&meeting->member))
@@ -771,7 +712,7 @@ s_receive_stranger (cluster_t *self, const meeting_t *meeting)
         else if (member_starts (&meeting->member)
                  && self->meet_cluster == self->cluster) // Its voters may be gone
             heartbeat_publish_at (self, id, meeting->endpoint);
-        s_send_meet (self, PEER_MEET_ANSWER, id, meeting->endpoint, self->cluster);
+        s_answer (self, meeting, self->cluster);
     }
 }
 
@@ -902,7 +843,7 @@ bootstrap_on_meet (cluster_t *self, node_id_t from, const peer_message_t *messag
         if (peer && message->meet.known_version < self->known->view->version)
             heartbeat_publish (self, peer); // It does not have the view yet
         else if (peer) // The sender has reached this member under another form of its address
-            s_send_meet (self, PEER_MEET_ANSWER, from, meeting.endpoint, self->cluster);
+            s_answer (self, &meeting, self->cluster);
         else
             s_receive_stranger (self, &meeting);
         return true;
@@ -916,8 +857,7 @@ bootstrap_on_meet (cluster_t *self, node_id_t from, const peer_message_t *messag
         return true;
     }
     if (s_contacted (self, &meeting)) {
-        s_send_meet (self, PEER_MEET_ANSWER, from, meeting.endpoint,
-                     s_brings_cluster (self) ? self->cluster : 0);
+        s_answer (self, &meeting, s_brings_cluster (self) ? self->cluster : 0);
         bool awaits_this_node = self->config.before && self->meet_cluster == self->cluster;
         if (self->meet_cluster && self->state == CLUSTER_MEETING && !awaits_this_node) {
             //  A call from a member: the answer to the next MEET names its cluster
