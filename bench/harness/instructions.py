@@ -158,7 +158,7 @@ class Deployment:
         for index in range (members):
             cluster = ['--peer', peers [index], '--seeds', ','.join (peers), '--expect', str (members),
                        '--set', f'cluster.partitions={self._layout.partitions}',
-                       '--set', 'cluster.profile=wan'] if members > 1 else []
+                       '--set', 'cluster.copies=2', '--set', 'cluster.profile=wan'] if members > 1 else []
             self._start (self._bench.program ('zgridd'), '--name', f'member{index}', '--client', clients [index], *cluster,
                          *(word for setting in settings for word in ('--set', setting)))
         ports = [processes.port_of (client) for client in clients]

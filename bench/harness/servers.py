@@ -24,8 +24,7 @@ class Zgrid:
                   authenticated: bool = False, filled: bool = True, copies: int = 2, sentinel: bool = False) -> None:
         self.bench, self._copies = bench, copies
         self._redis_endpoints: dict [str, str] = {}  # In sentinel mode, by the member's client endpoint
-        if copies != 2:
-            flags += ('--set', f'cluster.copies={copies}')
+        flags += ('--set', f'cluster.copies={copies}')
         self._admin: tuple [str, ...] = ()
         self._login: dict [str, tuple [str, ...]] = {}
         if authenticated:

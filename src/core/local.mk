@@ -17,7 +17,7 @@ libzgrid_core_la_SOURCES += \
     src/core/cluster/consensus/bootstrap_calls.c src/core/cluster/consensus/bootstrap_guard.c \
     src/core/cluster/consensus/map_admin.c src/core/cluster/consensus/master_choice.c \
     src/core/cluster/consensus/member_fit.c src/core/cluster/consensus/planned_stop.c \
-    src/core/cluster/consensus/swept_partitions.c \
+    src/core/cluster/consensus/replica_floor.c src/core/cluster/consensus/swept_partitions.c \
     src/core/cluster/health/alarm.c src/core/cluster/health/capacity.c src/core/cluster/health/disk_watch.c \
     src/core/cluster/health/port_check.c \
     src/core/cluster/health/health.c src/core/cluster/health/settings_report.c src/core/cluster/health/wait_window.c \

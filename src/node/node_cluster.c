@@ -108,6 +108,7 @@ s_fill_cluster (const zgrid_node_t *self, cluster_config_t *config, const char *
                                                                                       : ON_LOST_REFUSE;
     //  A port chosen by the system changes with each start
     const char *peer = node_text (self, SETTING_node_peer);
+    config->is_standalone = !node_has_peers (self);
     config->found_at_once = endpoint_port (peer) == 0;
     config->bootstrap = settings_bool (settings, SETTING_cluster_bootstrap);
     config->join_only = !settings_bool (settings, SETTING_cluster_create);

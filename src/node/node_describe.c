@@ -441,6 +441,7 @@ s_settings (const zgrid_node_t *self, const beacon_question_t *question, buf_t *
     wire_add_named_uint (out, "converting", view->hash_sweep != 0);
     wire_add_named_uint (out, "copies", view->copies);
     wire_add_named_uint (out, "copies_now", view_copies (view));
+    wire_add_named_uint (out, "min_sync", view_floor (view));
     wire_add_named_text (out, "on_lost", view->on_lost == ON_LOST_WIPE ? "wipe" : "refuse");
     wire_add_named_uint (out, "voters_max", view->voters_max);
 }
@@ -625,7 +626,7 @@ node_describe_cluster (void *arg, const beacon_question_t *question, buf_t *out)
         s_counters (self, question->cluster, question->links, out);
         return;
     }
-    wire_add_map (out, question->brief ? 15 : question->plan ? 36 : 35);
+    wire_add_map (out, question->brief ? 15 : question->plan ? 37 : 36);
     s_who (self, question, out);
     s_summary (self, question, out);
     if (question->brief)

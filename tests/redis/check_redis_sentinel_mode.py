@@ -30,7 +30,7 @@ def check_settings():
             ([], "sentinel jobs tcp://127.0.0.1:26379 tcp://127.0.0.1:6379 1 3"),
             (["--client", "tcp://127.0.0.9:5000"], "sentinel jobs tcp://127.0.0.9:5000 tcp://127.0.0.9:6379 1 3"),
             (["--set", "gateway.endpoint=tcp://127.0.0.1:7000", "--set", "cluster.partitions=271"],
-             "sentinel jobs tcp://127.0.0.1:26379 tcp://127.0.0.1:7000 271 2")):
+             "sentinel jobs tcp://127.0.0.1:26379 tcp://127.0.0.1:7000 271 3")):
         settings, errors = zgridd(*flags, "--sentinel", "jobs")
         check(" ".join(settings.get(name, "") for name in names) == wanted, "%s: %s %s" % (flags, settings, errors))
     for setting, phrase in (("gateway.sentinel_names=cache,jobs", "share their keys"), ("gateway.shared=false", "requires"),
@@ -110,7 +110,7 @@ def check_starting(site):
 
 
 def change_mode():
-    with ModeSite({"cluster.partitions": 7, "cluster.lease": 5000, "cluster.detection": 5000}) as site:
+    with ModeSite({"cluster.partitions": 7, "cluster.copies": 2, "cluster.lease": 5000, "cluster.detection": 5000}) as site:
         site.mode = "default"
         site.serve()
         with site.connect(site.servers["n1"]) as client:

@@ -605,6 +605,7 @@ typedef struct {
     bool cut[SIM_PARTITIONS_MAX]; // Its end was lost, as may be: clients miss what they were told
     uint64_t accepted[SIM_PARTITIONS_MAX]; // Version of the view when a loss was accepted; 0: none
     uint64_t kept[SIM_PARTITIONS_MAX]; // The last entry that was not, before it went on with other numbers
+    uint64_t replicated[SIM_PARTITIONS_MAX]; // The last entry that a backup or learner has ever had
     uint64_t epochs_room[SIM_PARTITIONS_MAX];
     buf_t jumps[SIM_PARTITIONS_MAX]; // Of part_jump_t; `tenure` is 0 for the jump of a lone primary
     bool ignores_logs; // A scenario has destroyed committed entries, so I3 and I4 are not checked
@@ -617,6 +618,12 @@ const view_t *
     check_view (sim_t *sim, process_t *process, const view_t *view);
 void
     check_committed (void *arg, uint32_t partition, uint64_t epoch, uint64_t seq, bytes_t entry);
+//  Notes which entries an actor has as a backup or learner.
+void
+check_note_replicas (const actor_t *actor);
+//  A client has been told that its write, with this version, has succeeded.
+void
+check_acknowledged (sim_t *sim, uint32_t partition, uint64_t version);
 //  A member has announced that the partition starts empty.
 void
     check_wipe (sim_t *sim, uint32_t partition);
@@ -710,6 +717,7 @@ struct plan {
     bool is_random; // The seed has made this plan, and not a scenario
     uint32_t slots, slots_max; // Machines at first; and those that may come later
     uint32_t copies;
+    bool has_floor; // The cluster keeps its default min_sync. Otherwise a lone replica accepts writes
     uint32_t partitions;
     uint32_t voters_max;
     uint32_t witnesses; // Machines that only vote: the last ones

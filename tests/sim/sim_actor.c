@@ -284,7 +284,7 @@ s_take (actor_t *self, const event_t *item)
             limits_side_begin_shortage (self);
             storage_peer (self->storage, event_body (item), local);
             limits_side_end_shortage (self->process->sim);
-            transact_side_observe (self);
+            check_note_replicas (self);
             break;
         case ITEM_VIEW:
             if (!self->view || item->view->version > self->view->version) {

@@ -68,9 +68,9 @@ static bool
 s_same_view (const view_t *a, const view_t *b)
 {
     if (a->cluster != b->cluster || a->level != b->level || a->version != b->version || a->cfg != b->cfg
-        || a->era != b->era || a->copies != b->copies || a->voters_count != b->voters_count
-        || a->voters_new_count != b->voters_new_count || a->members_count != b->members_count
-        || a->partitions != b->partitions
+        || a->era != b->era || a->copies != b->copies || a->floor != b->floor
+        || a->voters_count != b->voters_count || a->voters_new_count != b->voters_new_count
+        || a->members_count != b->members_count || a->partitions != b->partitions
         || memcmp (a->voters, b->voters, a->voters_count * sizeof a->voters[0])
         || memcmp (a->voters_new, b->voters_new, a->voters_new_count * sizeof a->voters[0]))
         return false;
@@ -240,6 +240,28 @@ s_may_lack (const sim_t *sim, node_id_t id, uint64_t committed)
         stood = stood || process->actors[at].stalled_until > committed;
     return stood || sim->plan.never >> process->slot & 1
            || process->ended <= committed + S_SECOND + 2 * sim->plan.slow_sync;
+}
+
+void
+check_note_replicas (const actor_t *actor)
+{
+    uint64_t *replicated = actor->process->sim->check.replicated;
+    for (uint32_t local = 0; local < actor->storage->local_partitions; local++) {
+        const partition_t *part = &actor->storage->partitions[local];
+        if ((part->role == ROLE_BACKUP || part->role == ROLE_LEARNER)
+            && part->sequence > replicated[part->id])
+            replicated[part->id] = part->sequence;
+    }
+}
+
+//  The nemesis spares the last replica, so a write that one dead disk could take with it counts as lost here.
+//  The floor rises only when earlier writes have been replicated too, so the newest view decides.
+void
+check_acknowledged (sim_t *sim, uint32_t partition, uint64_t version)
+{
+    if (view_floor (check_newest (sim)) > 1 && version > sim->check.replicated[partition])
+        sim_fail (sim, "p%" PRIu32 " acknowledges entry %" PRIu64 ", which only one member has", partition,
+                  version);
 }
 
 static void

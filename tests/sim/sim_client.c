@@ -403,6 +403,8 @@ client_on_reply (sim_t *sim, event_t *event)
                     continue;
                 TRACE (sim, "client %" PRIu32 " id %" PRIu64 " p%" PRIu32 " -> %s", self->index, reply.id,
                        pending->partition, status_name ((int) reply.status));
+                if (reply.status == ZGRID_OK && op_info (pending->wire)->writes)
+                    check_acknowledged (sim, pending->partition, reply.version);
                 s_answered (sim, self, pending, &reply);
                 break;
             }

@@ -16,10 +16,6 @@ intents_side_settled (sim_t *sim, char *why, size_t size);
 //  sim_router.c: delivers a report of the intent monitor.
 event_fn router_on_intents;
 
-//  sim_transact.c: notes which log entries an actor has received from other members.
-void
-transact_side_observe (const actor_t *actor);
-
 typedef struct {
     uint64_t version; // 0: there is none
     bool is_slice;

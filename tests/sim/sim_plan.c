@@ -20,6 +20,7 @@ s_choose_shape (plan_t *plan, uint64_t seed, uint32_t copies)
 {
     static const uint32_t partitions[] = { 2, 2, 2, 3, 4, 4, 8, 16 };
     plan->copies = copies ? copies : 2U + choose_if (seed, "three copies", 0.4);
+    plan->has_floor = choose_if (seed, "floor", 0.5);
     plan->slots = 3 + choose_below (seed, "machines", 3);
     if (choose_if (seed, "large cluster", 0.1))
         plan->slots += choose_below (seed, "more machines", 4);

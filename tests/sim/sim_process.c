@@ -301,6 +301,7 @@ s_start_beacon (process_t *self, bool first, const cluster_vote_t *vote, const u
         .level = self->level,
         .partitions = plan->partitions,
         .copies = (uint8_t) plan->copies,
+        .floor = plan->has_floor ? VIEW_FLOOR : 1,
         .voters_max = (uint8_t) plan->voters_max,
         .bootstrap = first && !plan->expect && self->slot == 0,
         .expect = first && plan->expect ? plan->slots : 0,

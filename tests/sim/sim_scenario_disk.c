@@ -7,6 +7,7 @@
 #include "sim.h"
 #include "sim_clocks.h"
 #include "sim_rollback.h"
+#include "sim_scenario_floor.h"
 
 #define S_NEVER (1000 * SIM_SECOND) // Until a process starts again by itself
 #define S_RETURN_WAIT 8000
@@ -213,7 +214,8 @@ disk_scenario_run (const char *rule, char *why, size_t size)
     while (at < S_SCENARIOS && strcmp (s_scenarios[at].rule, rule) != 0)
         at++;
     if (at == S_SCENARIOS)
-        return clock_scenario_run (rule, why, size) || rollback_scenario_run (rule, why, size);
+        return clock_scenario_run (rule, why, size) || floor_scenario_run (rule, why, size)
+               || rollback_scenario_run (rule, why, size);
     memset (&sim, 0, sizeof sim);
     quiet_plan (&sim, 5);
     sim.plan.disks = sim.plan.mishaps = true;
@@ -241,5 +243,6 @@ disk_scenarios_run (void)
         right = right && !why[0];
     }
     right = clock_scenarios_run () && right;
+    right = floor_scenarios_run () && right;
     return rollback_scenarios_run () && right;
 }

@@ -54,7 +54,6 @@ struct transact_side {
     chance_t chance;
     uint32_t count;
     s_client_t clients[S_SHARED_CLIENTS];
-    uint64_t replicated[SIM_PARTITIONS_MAX]; // The last log entry that a backup or learner has ever had
 };
 
 static void
@@ -85,7 +84,7 @@ s_on_late (sim_t *sim, event_t *event)
 static bool
 s_is_strict (const view_t *view)
 {
-    return view && view_map (view, bytes_str (S_MAP))->min_sync > 1;
+    return view && view_min_sync (view, bytes_str (S_MAP)) > 1;
 }
 
 static bool
@@ -105,24 +104,12 @@ static void
 s_declare_min_sync (sim_t *sim)
 {
     if (!choose_if (sim->seed, "min_sync", 0.33) || sim->plan.copies < 2 || sim->plan.partial
-        || s_is_strict (check_newest (sim)))
+        || (check_newest (sim) && view_map (check_newest (sim), bytes_str (S_MAP))->min_sync > 1))
         return;
     process_t *via = process_at (sim, chance_below (&sim->transacts->chance, sim->plan.slots));
     bytes_t words[] = { bytes_str ("map"), bytes_str (S_MAP), bytes_str ("min_sync"), bytes_str ("2") };
     if (via && process_is_up (via))
         process_admin (via, words, 4);
-}
-
-void
-transact_side_observe (const actor_t *actor)
-{
-    transact_side_t *side = actor->process->sim->transacts;
-    for (uint32_t local = 0; side && local < actor->storage->local_partitions; local++) {
-        const partition_t *part = &actor->storage->partitions[local];
-        if ((part->role == ROLE_BACKUP || part->role == ROLE_LEARNER)
-            && part->sequence > side->replicated[part->id])
-            side->replicated[part->id] = part->sequence;
-    }
 }
 
 //  Only committed entries count, because a deposed primary may have executed the same part.
@@ -135,7 +122,7 @@ s_check_replicated (sim_t *sim, storage_t *storage, bytes_t key)
         store_t *store = part->role == ROLE_PRIMARY ? map_store (map, local) : NULL;
         const entry_t *entry = store ? store_find (store, hash_key (&storage->secret, key), key).entry : NULL;
         if (entry && entry_version (entry) <= part->commit
-            && entry_version (entry) > sim->transacts->replicated[part->id])
+            && entry_version (entry) > sim->check.replicated[part->id])
             sim_fail (sim, "transact: %.*s is acknowledged with one replica despite min_sync 2",
                       (int) key.size, key.data);
     }
@@ -382,7 +369,9 @@ s_on_written (sim_t *sim, s_client_t *self, const reply_t *reply, bool present)
                   status_name ((int) reply->status));
     else if (present) {
         char text[32];
-        for (uint32_t at = 0; self->is_strict && reply->status == ZGRID_OK && at < S_KEYS; at++)
+        for (uint32_t at = 0;
+             self->is_strict && s_is_strict (check_newest (sim)) && reply->status == ZGRID_OK && at < S_KEYS;
+             at++)
             s_check_min_sync (sim, s_key (self, at, text));
         self->state = self->next;
         sim->totals.transacts++;

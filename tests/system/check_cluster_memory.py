@@ -45,7 +45,8 @@ def full_cache(site):
     load(site, "kept", 2000)
     load(site, "cache", 16000)
     cached = size(site, "cache")
-    check(cached < 12000 and site.tool("n1", "safe", "--capacity") == (0, "yes\n"), "the cache is not full, or not safe")
+    status, text = site.tool("n1", "safe", "--capacity")
+    check(cached < 12000 and status == 0 and "lack" not in text, "the cache is not full, or not safe")
 
     site.nodes["n3"].kill()
     wait("the survivors have evicted enough for all replicas", lambda: is_repaired(site), 60)

@@ -87,7 +87,7 @@ def small_member_of_a_cache(site):
         wait("n3 has given up its replicas", lambda: site.stat("n3", "entries") == 0, 60)
         site.expect_all_keys()
         site.reload("n3", policy="lru")
-        wait("no finding is left", lambda: not site.query("n1", "status")["findings"], 60)
+        wait("the finding ends", lambda: [one["name"] for one in site.query("n1", "status")["findings"]] == ["no floor"], 60)
         site.wait_balanced("n1")
 
 

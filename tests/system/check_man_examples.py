@@ -23,7 +23,7 @@ SETUP = r"""
 start_member () {
     zgridd --name n$1 --data-dir data$1 --client tcp://127.0.0.1:$((3310 + 10 * $1)) --peer tcp://127.0.0.1:400$1 \
         --seeds tcp://127.0.0.1:4001,tcp://127.0.0.1:4002,tcp://127.0.0.1:4003 --expect 3 \
-        --set cluster.partitions=16 >> n$1.log 2>&1 &
+        --set cluster.partitions=16 --set cluster.copies=2 >> n$1.log 2>&1 &
     echo $! > n$1.pid
 }
 

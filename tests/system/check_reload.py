@@ -100,7 +100,7 @@ def limits(server):
 
 
 def other_changes(server):
-    text = "node\n    name = renamed\ngateway\n    map = other\nmemory\n    entries = 5\ncluster\n    copies = 3\n"
+    text = "node\n    name = renamed\ngateway\n    map = other\nmemory\n    entries = 5\ncluster\n    copies = 4\n"
     for _ in range(2):
         outcomes = server.reload(text)
         check(outcomes == {"node.name": "restart", "gateway.map": "restart", "memory.entries": "overridden",

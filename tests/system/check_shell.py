@@ -102,7 +102,7 @@ def check_complete(endpoint):
     assert offers("zgrid put a b --n") == ["--nx"] and "--fence" in offers("/usr/bin/zgrid put a b --")
     assert offers("zgrid get a --read ") == ["lease", "confirm", "stale"]
     assert offers("zgrid get a --read=s") == ["--read=stale"]
-    assert offers("zgrid set ") == ["copies", "name", "on_lost", "voters"]
+    assert offers("zgrid set ") == ["copies", "min_sync", "name", "on_lost", "voters"]
     assert offers("zgrid set on_lost ") == ["refuse", "wipe"] and offers("zgrid set copies ") == []
     assert offers("zgrid load ") == [":files"] and offers("zgrid keys show ") == [":files"]
     assert "max_bytes" in offers("zgrid map set m ") == offers("zgrid map set m ttl 5 "), "pairs"

@@ -106,6 +106,7 @@ CORE_TESTS += tests/unit/cluster/consensus/check_forced_quorum
 CORE_TESTS += tests/unit/cluster/consensus/check_map_admin
 CORE_TESTS += tests/unit/cluster/consensus/check_members
 CORE_TESTS += tests/unit/cluster/consensus/check_planned_stop
+CORE_TESTS += tests/unit/cluster/consensus/check_replica_floor
 
 CORE_TESTS += tests/unit/cluster/check_drain
 CORE_TESTS += tests/unit/cluster/check_isolation

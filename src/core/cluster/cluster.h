@@ -56,9 +56,11 @@ typedef struct {
     char name[VIEW_NAME_MAX + 1]; // Of the cluster; "": none
     uint8_t level;                // VIEW_LEVEL_OLDEST to act as the previous release; 0: VIEW_LEVEL
     uint8_t copies;               // Used when this node founds the cluster
+    uint8_t floor;                // The floor that such a cluster wants; 0: VIEW_FLOOR
     uint8_t voters_max;
     uint8_t on_lost;
     bool bootstrap;           // Found a cluster of one, even with seeds, if none of them knows a cluster
+    bool is_standalone;       // It has no peer endpoint, so no member can join it
     bool found_at_once;       // No other node can know this address: do not wait for calls
     bool awaits_restore;      // A cluster that this node bootstraps keeps clients out until it is restored
     bool join_only;           // Never bootstrap an empty cluster, whatever the other fields say

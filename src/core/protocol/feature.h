@@ -10,6 +10,7 @@ enum {
     FEATURE_KEYSPACE_CLASSES = 8, // The map setting `classes`, and the message APPLIED
     FEATURE_SOLE_MASTER = 8, // All members name one master to Redis Cluster clients that share a port
     FEATURE_QUEUE_EXPIRY = 8, // Leases and schedules expire with their queue
+    FEATURE_REPLICA_FLOOR = 8, // The view fields `floor` and `floor_wanted`
 };
 
 #endif

@@ -46,9 +46,7 @@ settings_derive (settings_t *self, uint32_t partitions)
     has_server = has_server && endpoint_write (&client, server, sizeof server);
     if (!s_set_default (self, SETTING_cluster_partitions, is_sentinel || partitions ? count : NULL))
         return false;
-    bool is_single = settings_uint (self, SETTING_cluster_partitions) == 1;
-    return s_set_default (self, SETTING_cluster_copies, is_sentinel && is_single ? "3" : NULL)
-           && s_set_default (self, SETTING_gateway_endpoint, has_server ? server : NULL);
+    return s_set_default (self, SETTING_gateway_endpoint, has_server ? server : NULL);
 }
 
 static bool

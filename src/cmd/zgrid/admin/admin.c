@@ -74,15 +74,18 @@ cluster_carry_out (tool_t *self, const char *const *words, size_t count)
 static bool
 s_check_setting (const tool_t *tool)
 {
-    if (!tool->operand_count || options_index ("copies|replicas|name|on_lost|voters", tool->operands[0]) >= 0)
+    if (!tool->operand_count
+        || options_index ("copies|replicas|min_sync|name|on_lost|voters", tool->operands[0]) >= 0)
         return true;
-    return tool_reject (tool,
-                        "set changes cluster settings (copies, name, on_lost or voters), not %s; to store a "
-                        "value, use: zgrid put KEY VALUE",
-                        tool->operands[0]);
+    return tool_reject (
+        tool,
+        "set changes cluster settings (copies, min_sync, name, on_lost or voters), not %s; to store a "
+        "value, use: zgrid put KEY VALUE",
+        tool->operands[0]);
 }
 
-COMMAND (set, HELP_ADMIN + 2, 2, 2, "copies N | set name NAME | set on_lost refuse|wipe | set voters 1|3|5",
+COMMAND (set, HELP_ADMIN + 2, 2, 2,
+         "copies N | set min_sync 1|2 | set name NAME | set on_lost refuse|wipe | set voters 1|3|5",
          "Change a cluster setting (to store a value, use put)", .check_operands = s_check_setting,
          .examples = "set copies 3")
 {
@@ -94,6 +97,10 @@ COMMAND (set, HELP_ADMIN + 2, 2, 2, "copies N | set name NAME | set on_lost refu
         if (!tool_integer (value, 1, 1000, &number))
             return tool_complain (tool, "%s must be %s, not %s", name, *name == 'c' ? "1 to 7" : "1, 3 or 5",
                                   value);
+    } else if (strcmp (name, "min_sync") == 0) {
+        if (!tool_integer (value, 1, VIEW_FLOOR, &number))
+            return tool_complain (tool, "min_sync must be 1 or 2, not %s; for more, use `zgrid map set`",
+                                  value);
     } else if (strcmp (name, "on_lost") == 0) {
         if (strcmp (value, "refuse") && strcmp (value, "wipe"))
             return tool_complain (tool, "on_lost must be refuse or wipe, not %s", value);
@@ -103,6 +110,8 @@ COMMAND (set, HELP_ADMIN + 2, 2, 2, "copies N | set name NAME | set on_lost refu
     int code = cluster_carry_out (tool, (const char *[]) { "set", name, value }, 3);
     if (code == EXIT_DONE && strcmp (name, "copies") == 0)
         durability_warn_copies (tool, before, number);
+    if (code == EXIT_DONE && strcmp (name, "min_sync") == 0)
+        durability_warn_floor (tool, before, number);
     if (code == EXIT_DONE && strcmp (name, "on_lost") == 0 && strcmp (value, "wipe") == 0
         && strcmp (cluster_text (before, "on_lost"), "refuse") == 0)
         tool_warn (tool, "a partition that loses all its replicas will now restart empty, in every map");

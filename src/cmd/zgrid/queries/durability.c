@@ -58,12 +58,34 @@ durability_warn_min_sync (const tool_t *tool, json_t *cluster, const char *map, 
                     "rejects writes until more members are up; add a member, or lower min_sync");
 }
 
+static void
+s_warn_lowered_floor (const tool_t *tool, json_t *cluster)
+{
+    if (cluster_number (cluster, "min_sync") > 1)
+        tool_warn (tool,
+                   "this lowers the cluster's min_sync to 1, so an acknowledged write may be on only one "
+                   "member");
+}
+
+void
+durability_warn_floor (const tool_t *tool, json_t *cluster, json_int_t wanted)
+{
+    if (wanted < VIEW_FLOOR)
+        s_warn_lowered_floor (tool, cluster);
+    else if (cluster && cluster_number (cluster, "min_sync") < wanted
+             && cluster_number (cluster, "copies_now") < VIEW_FLOOR_COPIES)
+        tool_warn (tool, "this takes effect only with three replicas on three members; see `zgrid check`");
+}
+
 void
 durability_warn_stop (const tool_t *tool, json_t *cluster)
 {
     json_int_t fewest = cluster_number (cluster, "copies_now");
     JSON_EACH (row, json_object_get (cluster, "table"))
         fewest = MIN (fewest, (json_int_t) json_array_size (json_array_get (row, 3)));
+    if (fewest == 2 && cluster_number (cluster, "min_sync") == 1)
+        tool_warn (tool, "while a member is stopped, some writes are acknowledged with only one replica; "
+                         "`zgrid check` says how to require two");
     if (json_array_size (json_object_get (cluster, "members")) > 1)
         s_warn_maps (tool, cluster, fewest - 1,
                      "rejects writes while a member is stopped, until that member is back or its replicas "
@@ -73,6 +95,8 @@ durability_warn_stop (const tool_t *tool, json_t *cluster)
 void
 durability_warn_drain (const tool_t *tool, json_t *cluster, const char *id)
 {
+    if (s_count_holders (cluster, id) < VIEW_FLOOR_COPIES)
+        s_warn_lowered_floor (tool, cluster);
     s_warn_maps (tool, cluster, s_count_holders (cluster, id),
                  "will reject writes once this member has left, because too few members remain; add a "
                  "member, or lower min_sync with `zgrid map set`");
@@ -84,6 +108,8 @@ durability_warn_copies (const tool_t *tool, json_t *cluster, json_int_t copies)
     if (copies < cluster_number (cluster, "copies"))
         tool_warn (tool, "this lowers the replication factor of every map from %lld to %lld",
                    cluster_number (cluster, "copies"), copies);
+    if (copies < VIEW_FLOOR_COPIES)
+        s_warn_lowered_floor (tool, cluster);
     s_warn_maps (tool, cluster, copies,
                  "rejects writes with this replication factor; raise it again, or lower min_sync with "
                  "`zgrid map set`");

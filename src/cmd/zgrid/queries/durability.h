@@ -18,8 +18,12 @@ durability_warn_weakened (const tool_t *tool, const char *map, const map_setting
 void
 durability_warn_min_sync (const tool_t *tool, json_t *cluster, const char *map, const map_settings_t *after);
 
-//  These name the maps that reject writes while any one member is stopped, after the member with this ID has
-//  left, and with a new replication factor.
+//  Warns if the cluster's new min_sync is lower, or cannot take effect yet.
+void
+durability_warn_floor (const tool_t *tool, json_t *cluster, json_int_t wanted);
+
+//  These name the maps that reject writes, and say if a write can be left with one replica: while any one
+//  member is stopped, after the member with this ID has left, and with a new replication factor.
 void
 durability_warn_stop (const tool_t *tool, json_t *cluster);
 void

@@ -12,6 +12,7 @@
 #include "forced_quorum.h"
 #include "map_admin.h"
 #include "master_choice.h"
+#include "replica_floor.h"
 #include "cluster/placement/master_role.h"
 #include "cluster/placement/plan.h"
 
@@ -251,8 +252,15 @@ s_set (draft_t *draft, order_t *request, const bytes_t *words)
         return;
     }
     if (bytes_is (words[1], "copies") && number >= 1 && number <= VIEW_COPIES_MAX)
-        view->copies = (uint8_t) number;
-    else if (bytes_is (words[1], "voters") && (number == 1 || number == 3 || number == 5))
+        replica_floor_set_copies (view, (uint8_t) number);
+    else if (bytes_is (words[1], "min_sync") && number >= 1 && number <= VIEW_FLOOR) {
+        if (!replica_floor_set_wanted (view, (uint8_t) number)) {
+            s_refuse (
+                request, ZGRID_MISMATCH,
+                "min_sync needs a newer format level; upgrade all members and run `zgrid upgrade finish`");
+            return;
+        }
+    } else if (bytes_is (words[1], "voters") && (number == 1 || number == 3 || number == 5))
         view->voters_max = (uint8_t) number;
     else if (bytes_is (words[1], "on_lost") && bytes_is (words[2], "refuse"))
         view->on_lost = ON_LOST_REFUSE;
@@ -260,7 +268,8 @@ s_set (draft_t *draft, order_t *request, const bytes_t *words)
         view->on_lost = ON_LOST_WIPE;
     else {
         s_refuse (request, ZGRID_MALFORMED,
-                  "invalid setting; expected copies 1-7, voters 1|3|5, on_lost refuse|wipe, or name TEXT");
+                  "invalid setting; expected copies 1-7, min_sync 1|2, voters 1|3|5, on_lost refuse|wipe, or "
+                  "name TEXT");
         return;
     }
     draft->changed = true;

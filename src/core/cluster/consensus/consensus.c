@@ -12,6 +12,7 @@
 #include "base/timer_heap.h"
 #include "cluster/health/disk_watch.h"
 #include "forced_quorum.h"
+#include "replica_floor.h"
 
 #define S_PROMPT_CAMPAIGNS 2 // A split vote is normal, so this many campaigns have no backoff
 #define S_DOUBLINGS_MAX 5
@@ -268,6 +269,7 @@ s_begin (cluster_t *self, view_t *view, edition_t *known, uint64_t counter)
 bool
 consensus_found (cluster_t *self, view_t *view)
 {
+    replica_floor_bootstrap (&self->config, view);
     return s_begin (self, view, NULL, self->reg.promised.counter + 1);
 }
 
@@ -287,6 +289,7 @@ consensus_refound (cluster_t *self, const view_t *from)
     view->voters_count = 1;
     view->voters[0] = self->id;
     view->voters_new_count = 0;
+    view->floor = 0; // The survivors may be too few. It rises again when the replicas are rebuilt.
     uint64_t counter = reg->promised.counter > reg->counter_seen ? reg->promised.counter : reg->counter_seen;
     return s_begin (self, view, self->known, counter + CLUSTER_LEFT_VERSIONS);
 }

@@ -10,6 +10,7 @@
 #include "cluster/membership/late_members.h"
 #include "member_fit.h"
 #include "planned_stop.h"
+#include "replica_floor.h"
 #include "cluster/membership/recovery.h"
 
 void
@@ -374,6 +375,7 @@ s_decide (cluster_t *self)
     s_carry_out_requests (&draft);
     coordinator_parts (&draft);
     planned_stop_decide (&draft);
+    replica_floor_decide (&draft);
     coordinator_copies (&draft);
     coordinator_voters (&draft);
     standby_review (&draft);

@@ -237,6 +237,32 @@ s_instead_of_standby (const moving_t *moving, uint32_t partition)
                                                                          : view->parts[partition].standby;
 }
 
+//  Such a member may still acknowledge the log. Its replicas are replaced first, and removed afterwards.
+static bool
+s_is_quarantined (const view_t *view, node_id_t id)
+{
+    const member_t *member = view_member (view, id);
+    return member && member->quarantined;
+}
+
+//  Copies of a partition on members that stay.
+static uint32_t
+s_lasting (const view_t *view, const part_t *part)
+{
+    uint32_t count = 0;
+    for (unsigned index = 0; index < part->reps_count; index++)
+        count += !member_gives_up_replicas (view_member (view, part->reps[index]))
+                 && !s_is_quarantined (view, part->reps[index]);
+    return count;
+}
+
+//  Such a partition rejects writes, or is about to, so its rebuild waits for nothing.
+static bool
+s_is_below_floor (const view_t *view, const part_t *part)
+{
+    return view->floor && s_lasting (view, part) < view->floor && !LEFT_OUT (floor_rebuild);
+}
+
 //  Returns the member on which to rebuild a missing replica, or 0. Evictions cannot be undone, so a
 //  rebuild that needs them first waits for the missing member. It also waits for a member that is stopping,
 //  unless the primary is one, because that primary cannot stop before the rebuild has ended.
@@ -248,7 +274,8 @@ s_fit (const moving_t *moving, uint32_t partition, node_id_t planned)
     const view_t *view = moving->draft->view;
     const member_t *member = view_member (view, node);
     const member_t *primary = view_member (view, view->parts[partition].primary);
-    bool may_wait = moving->hopes || (moving->has_stopping && !primary->stopping);
+    bool may_wait = (moving->hopes || (moving->has_stopping && !primary->stopping))
+                    && !s_is_below_floor (view, &view->parts[partition]);
     if (!member || !may_wait || !loads_would_evict (moving->loads, partition, member))
         return node;
     member = loads_roomiest (moving->loads, partition, 0, s_barred, self);
@@ -360,25 +387,6 @@ s_even_bytes (moving_t *moving)
     return false;
 }
 
-//  Such a member may still acknowledge the log. Its replicas are replaced first, and removed afterwards.
-static bool
-s_is_quarantined (const view_t *view, node_id_t id)
-{
-    const member_t *member = view_member (view, id);
-    return member && member->quarantined;
-}
-
-//  Copies of a partition on members that stay.
-static uint32_t
-s_lasting (const view_t *view, const part_t *part)
-{
-    uint32_t count = 0;
-    for (unsigned index = 0; index < part->reps_count; index++)
-        count += !member_gives_up_replicas (view_member (view, part->reps[index]))
-                 && !s_is_quarantined (view, part->reps[index]);
-    return count;
-}
-
 static bool
 s_suspected (const view_t *view, const part_t *part)
 {
@@ -416,6 +424,8 @@ s_awaits_return (const moving_t *moving, uint32_t partition, uint32_t lasting)
 {
     const view_t *view = moving->draft->view;
     const part_t *part = &view->parts[partition];
+    if (s_is_below_floor (view, part))
+        return false;
     uint32_t returning = moving->returning;
     for (unsigned index = 0; returning && index < part->reps_count; index++) {
         const member_t *member = view_member (view, part->reps[index]);
@@ -475,22 +485,33 @@ s_heal (moving_t *moving, uint32_t partition)
         s_even (moving, partition);
 }
 
+//  Takes a step for the partitions that are below the floor, or for the others.
 static void
-s_step_all (moving_t *moving)
+s_step_some (moving_t *moving, uint32_t first, bool are_below_floor)
 {
     draft_t *draft = moving->draft;
     coordinator_t *coord = &draft->cluster->coord;
     const view_t *view = draft->view;
-    //  If the limits are reached, the next call starts with another partition
-    uint32_t first = coord->cursor++ % view->partitions;
     for (uint32_t step = 0; step < view->partitions; step++) {
         uint32_t partition = (first + step) % view->partitions;
+        if (s_is_below_floor (view, &view->parts[partition]) != are_below_floor)
+            continue;
         if (view->parts[partition].epoch != draft->base->parts[partition].epoch
             || member_is (view, view->parts[partition].primary, MEMBER_SUSPECT) || coord->lost[partition])
             moving->waits = true;
         else
             s_heal (moving, partition);
     }
+}
+
+static void
+s_step_all (moving_t *moving)
+{
+    //  If the limits are reached, the next call starts with another partition
+    uint32_t first = moving->draft->cluster->coord.cursor++ % moving->draft->view->partitions;
+    if (moving->draft->view->floor)
+        s_step_some (moving, first, true);
+    s_step_some (moving, first, false);
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -4,13 +4,18 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "cluster/placement/voters.h"
+#include "protocol/feature.h"
 
 #define S_NUMBER_MAX 24
 #define S_ID_SIZE 17 // In a name: # and 16 digits
-#define S_STANDALONE                                                                                         \
-    "a standalone node keeps one replica instead of {number}; to accept that, run `zgrid set copies 1`"
+#define S_STANDALONE "a standalone node has only one replica of its data; take backups, or add members"
+#define S_NO_FLOOR "min_sync is 1, so an acknowledged write may be on only one member; to require two, "
+#define S_BELOW_FLOOR                                                                                        \
+    "{number} partitions reject writes because they have fewer than {limit} replicas in sync; start the "    \
+    "missing members or add one, or accept writes to a single replica with `zgrid set min_sync 1`"
 
 static const finding_info_t s_infos[FINDING_LIMIT] = {
 #define FINDING(NAME, name, level, unsafe, sentence) { name, sentence, FINDING_##level, unsafe },
@@ -403,19 +408,77 @@ s_find_in_memory (const view_t *view, const s_reporter_t *reporter)
 }
 
 //  Writes need all copies that are in sync by agreement, whether they answer or not.
+static uint32_t
+s_count_rejecting (const view_t *view, uint32_t needed)
+{
+    uint32_t count = 0;
+    for (uint32_t partition = 0; needed > 1 && partition < view->partitions; partition++)
+        count += view->parts[partition].reps_count < needed;
+    return count;
+}
+
 static void
 s_find_min_sync (const view_t *view, const s_reporter_t *reporter)
 {
-    for (uint32_t at = 0; at < view->maps_count; at++) {
-        const map_settings_t *map = &view->maps[at];
-        finding_t finding = { .kind = FINDING_MIN_SYNC, .limit = map->min_sync, .map = map->name };
-        if (map->mode == MAP_AP || map->min_sync < 2 || view->members_count < 2)
-            continue;
-        for (uint32_t partition = 0; partition < view->partitions; partition++)
-            finding.number += view->parts[partition].reps_count < map->min_sync;
+    finding_t finding = { .kind = FINDING_MIN_SYNC, .limit = view_floor (view), .sentence = S_BELOW_FLOOR };
+    finding.number = s_count_rejecting (view, view_floor (view));
+    if (finding.number)
+        reporter->report (reporter->arg, &finding);
+    for (uint32_t at = 0; view->members_count > 1 && at < view->maps_count; at++) {
+        const char *map = view->maps[at].name;
+        uint32_t needed = view_min_sync (view, bytes_str (map));
+        finding = (finding_t) { .kind = FINDING_MIN_SYNC, .limit = needed, .map = map };
+        finding.number = needed > view_floor (view) ? s_count_rejecting (view, needed) : 0;
         if (finding.number)
             reporter->report (reporter->arg, &finding);
     }
+}
+
+static uint32_t
+s_count_data_members (const view_t *view)
+{
+    uint32_t count = 0;
+    for (uint32_t at = 0; at < view->members_count; at++)
+        count += !view->members[at].witness && !member_gives_up_replicas (&view->members[at]);
+    return count;
+}
+
+//  Names the next step that raises a floor of one. Returns nullptr if that is the usual `set copies`.
+static const char *
+s_advise_on_floor (const view_t *view)
+{
+    if (s_count_data_members (view) < VIEW_FLOOR_COPIES)
+        return S_NO_FLOOR "add members until three hold data";
+    if (view->level < FEATURE_REPLICA_FLOOR)
+        return S_NO_FLOOR "run `zgrid set copies {number}` after `zgrid upgrade finish`";
+    if (view->copies < VIEW_FLOOR_COPIES || !view->floor_wanted)
+        return nullptr;
+    return view->floor_wanted < VIEW_FLOOR ? S_NO_FLOOR "run `zgrid set min_sync 2`"
+                                           : S_NO_FLOOR
+               "wait until every partition has three replicas in sync";
+}
+
+//  A new cluster of two data members is complete as it is. A floor above one shows that it once had more.
+static void
+s_find_few_replicas (const health_t *self, const s_reporter_t *reporter)
+{
+    const view_t *view = self->view;
+    uint32_t copies = view_copies (view);
+    bool is_pair = copies == 2 && view->copies == VIEW_FLOOR_COPIES && view->floor_wanted == VIEW_FLOOR
+                   && !view->floor;
+    if (copies < view->copies && !is_pair)
+        reporter->report (
+            reporter->arg,
+            &(finding_t) { .kind = self->solitary ? FINDING_ALONE : FINDING_FEW_MEMBERS,
+                           .number = view->copies,
+                           .limit = copies,
+                           .sentence = self->solitary && self->standalone ? S_STANDALONE : nullptr });
+    if (view->floor)
+        s_report (reporter, FINDING_AT_FLOOR, copies <= view->floor ? copies : 0, view->floor);
+    else if (view->members_count > 1)
+        reporter->report (reporter->arg, &(finding_t) { .kind = FINDING_NO_FLOOR,
+                                                        .number = MAX (view->copies, VIEW_FLOOR_COPIES),
+                                                        .sentence = s_advise_on_floor (view) });
 }
 
 //  One partition stands for all.
@@ -480,13 +543,7 @@ health_find (const health_t *self, health_fn *report, void *arg)
     s_find_unavailable (self, &reporter);
     s_report (&reporter, FINDING_SHORT, health.under_replicated, copies);
     s_report (&reporter, FINDING_MOVING, health.moving, 0);
-    if (copies < view->copies && self->solitary && self->standalone)
-        report (arg, &(finding_t) { .kind = FINDING_ALONE,
-                                    .number = view->copies,
-                                    .limit = copies,
-                                    .sentence = S_STANDALONE });
-    else if (copies < view->copies)
-        s_report (&reporter, self->solitary ? FINDING_ALONE : FINDING_FEW_MEMBERS, view->copies, copies);
+    s_find_few_replicas (self, &reporter);
     s_find_min_sync (view, &reporter);
     if (self->foreign && *self->foreign)
         report (arg, &(finding_t) { .kind = FINDING_FOREIGN, .map = self->foreign });

@@ -227,16 +227,6 @@ s_stands_out (const cluster_t *self, const view_t *view, node_id_t id, s_delay_t
            || ((delay.cause == LINK_SLOW_DISK || delay.cause == LINK_STUCK) && 2 * (similar + 1) < members);
 }
 
-static uint32_t
-s_min_sync (const view_t *view)
-{
-    uint32_t most = 1;
-    for (uint32_t at = 0; at < view->maps_count; at++)
-        if (view->maps[at].mode == MAP_CP && view->maps[at].min_sync > most)
-            most = view->maps[at].min_sync;
-    return most;
-}
-
 //  True if writes are rejected without this member, even one that has no replicas yet. Slow writes are better
 //  than none.
 static bool
@@ -245,7 +235,7 @@ s_is_needed (const view_t *view, node_id_t id)
     uint32_t others = 0;
     for (const member_t *member = view->members; member < view->members + view->members_count; member++)
         others += member->id != id && !member->witness && member->status == MEMBER_UP;
-    return others < s_min_sync (view);
+    return others < view_largest_min_sync (view);
 }
 
 typedef struct {
@@ -281,7 +271,7 @@ s_find_obstacle (const draft_t *draft, node_id_t id, s_delay_t delay)
     }
     if (fewest == 0)
         return "it has the last in-sync replica of a partition";
-    if (fewest < s_min_sync (view) || s_is_needed (view, id))
+    if (fewest < view_largest_min_sync (view) || s_is_needed (view, id))
         return "fewer replicas than min_sync would remain";
     if (view->voters_count == 1 && view->voters[0] == id)
         return "it is the only voter";

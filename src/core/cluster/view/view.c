@@ -2,8 +2,11 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "view.h"
 
+#include <sys/param.h>
+
 #include "base/mem.h"
 #include "protocol/feature.h"
+#include "protocol/wire.h"
 
 view_t *
 view_new (uint32_t partitions)
@@ -254,6 +257,25 @@ view_map (const view_t *self, bytes_t name)
     bool there;
     uint32_t place = s_map_place (self, name, &there);
     return there ? &self->maps[place] : &s_default;
+}
+
+uint32_t
+view_min_sync (const view_t *self, bytes_t map)
+{
+    const map_settings_t *settings = view_map (self, map);
+    if (settings->mode == MAP_AP || bytes_equal (map, bytes_str (WIRE_INTENT_MAP)))
+        return 1;
+    return MAX (view_floor (self), settings->min_sync);
+}
+
+uint32_t
+view_largest_min_sync (const view_t *self)
+{
+    uint32_t largest = view_floor (self);
+    for (uint32_t at = 0; at < self->maps_count; at++)
+        if (self->maps[at].mode == MAP_CP)
+            largest = MAX (largest, self->maps[at].min_sync);
+    return largest;
 }
 
 bool

@@ -24,6 +24,8 @@ typedef uint64_t node_id_t;
 #define VIEW_VOTERS_MAX 5
 #define VIEW_COPIES_MAX 7
 #define VIEW_REPS_MAX 8 // Copies, and one more during a move
+#define VIEW_FLOOR 2 // Replicas that a write needs by default
+#define VIEW_FLOOR_COPIES (VIEW_FLOOR + 1) // With fewer replicas, that floor would not let a member restart
 #define VIEW_ACTORS_MAX 64
 #define VIEW_MAPS_MAX 1024
 #define VIEW_PARTITIONS_MAX 16384
@@ -271,6 +273,8 @@ typedef struct view {
     uint64_t lease_version; // The version that replaced it
     numbering_t numbering;
     uint64_t hash_sweep; // Identifies the sweep for old hashes that is running (storage/hash_sweep.c), or 0
+    uint8_t floor;       // See replica_floor.h, and read it through view_floor
+    uint8_t floor_wanted; // 1 or VIEW_FLOOR; 0 if the cluster was created without a floor
 } view_t;
 
 //  What requests need to know about a cluster's format, even where they run without a view.
@@ -376,6 +380,22 @@ void
 //  Settings of a map, declared or not. Never NULL.
 const map_settings_t *
     view_map (const view_t *self, bytes_t name);
+
+//  The cluster's min_sync, which applies to every CP map.
+static inline uint32_t
+view_floor (const view_t *self)
+{
+    return self->floor ? self->floor : 1;
+}
+
+//  The in-sync replicas that a write to this map needs: the cluster's floor or the map's min_sync, whichever
+//  is larger. Intents need only one, so that a transaction can always be aborted.
+uint32_t
+    view_min_sync (const view_t *self, bytes_t map);
+
+//  The largest view_min_sync of any map, declared or not.
+uint32_t
+    view_largest_min_sync (const view_t *self);
 
 //  Declares a map, or changes what was declared. False if there are too many, or without memory.
 bool

@@ -222,22 +222,23 @@ intent_exec (buf_t *out, const intent_under_t *under, const intent_list_t *condi
 }
 
 static void
-s_note_map (const view_t *view, bytes_t name, const map_settings_t **strictest)
+s_note_map (const view_t *view, bytes_t name, strictest_map_t *strictest)
 {
-    const map_settings_t *map = view_map (view, name);
-    if (map->min_sync > (*strictest ? (*strictest)->min_sync : 1))
-        *strictest = map;
+    uint32_t needed = view_min_sync (view, name);
+    if (needed > strictest->min_sync)
+        *strictest = (strictest_map_t) { needed, name };
 }
 
 void
-intent_find_strictest_map (const view_t *view, bytes_t conditions, bytes_t records,
-                           const map_settings_t **strictest)
+intent_find_strictest_map (const view_t *view, bytes_t conditions, bytes_t records, uint32_t enough,
+                           strictest_map_t *strictest)
 {
     mp_reader_t reader = mp_of (conditions);
     for (bytes_t map, key; intent_next_condition (&reader, &map, &key);)
         s_note_map (view, map, strictest);
     reader = mp_of (records);
-    for (request_t record; wire_next_request (&reader, &record) == WIRE_RECORD;) {
+    for (request_t record;
+         strictest->min_sync < enough && wire_next_request (&reader, &record) == WIRE_RECORD;) {
         bytes_t keys[2];
         options_t options;
         const char *why;

@@ -87,11 +87,16 @@ bool
 uint32_t
     intent_keys_of (const request_t *record, bytes_t keys[2]);
 
-//  Updates *strictest to the map with the largest min_sync that the lists name. It stays NULL if none of them
-//  needs more than one replica.
+typedef struct {
+    uint32_t min_sync; // As view_min_sync; 0 until a map is found
+    bytes_t name;      // Points into the list that names the map
+} strictest_map_t;
+
+//  Updates *strictest if the lists name a map that needs more replicas. The search ends once a map needs
+//  `enough` of them.
 void
-intent_find_strictest_map (const view_t *view, bytes_t conditions, bytes_t records,
-                           const map_settings_t **strictest);
+intent_find_strictest_map (const view_t *view, bytes_t conditions, bytes_t records, uint32_t enough,
+                           strictest_map_t *strictest);
 
 //  For each partition a number whose decimal digits, as a hash tag, fall into it. NULL without memory. Freed
 //  by the caller (mem_free).

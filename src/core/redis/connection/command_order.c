@@ -66,11 +66,10 @@ void
 order_note_view (gateway_t *gateway)
 {
     const view_t *view = gateway->context.view;
-    uint32_t min_sync = 1;
+    uint32_t min_sync = view ? view_largest_min_sync (view) : 1;
     gateway->has_evicting_maps = false;
     for (uint32_t at = 0; view && at < view->maps_count; at++) {
         const map_settings_t *map = &view->maps[at];
-        min_sync = map->min_sync > min_sync ? map->min_sync : min_sync;
         gateway->has_evicting_maps |= map->policy != MAP_POLICY_NODE && map->policy != MAP_POLICY_NONE;
     }
     gateway->lacks_replicas = false;
@@ -94,7 +93,7 @@ s_expects_refusal (const redis_connection_t *connection, uint32_t partition)
     if (!s_knows_of_refusals (gateway) || !view || !s_uses_cp_map (connection))
         return false;
     uint32_t live = view_live (view, &view->parts[partition]);
-    return live == 0 || live < view_map (view, buf_bytes (&connection->map))->min_sync
+    return live == 0 || live < view_min_sync (view, buf_bytes (&connection->map))
            || gateway->context.moment.now < gateway->disk_fault_until;
 }
 

@@ -321,6 +321,25 @@ s_guard_outcome (commit_t *self)
     return !home->conditions.failed;
 }
 
+//  Usually no map needs more than the cluster's floor, so the home's first record ends the search. Returns
+//  false if out of memory.
+static bool
+s_find_strictest_map (commit_t *self, const commit_request_t *request)
+{
+    uint32_t enough = request->largest_min_sync;
+    strictest_map_t strictest = { .min_sync = 1 };
+    for (uint32_t at = 0; self->parts.writes && at < self->parts.count && strictest.min_sync < enough; at++) {
+        uint32_t before = strictest.min_sync;
+        intent_find_strictest_map (request->view, bytes_of (nullptr, 0),
+                                   buf_bytes (&self->parts.items[at].records), enough, &strictest);
+        if (strictest.min_sync > before)
+            self->is_home_strictest = at == 0;
+    }
+    if (strictest.min_sync > 1)
+        buf_add (&self->strictest_map, strictest.name.data, strictest.name.size);
+    return !self->strictest_map.failed;
+}
+
 //  Marks the parts whose partitions have had conflicts lately, and decides how long to respect claims.
 static void
 s_expect_conflicts (commit_t *self, const commit_request_t *request, uint64_t now)
@@ -343,9 +362,7 @@ commit_new (const commit_port_t *port, uint64_t serial, const commit_request_t *
     self->port = *port;
     self->serial = serial;
     s_copy_request (self, request, now);
-    if (!s_take_parts (self, request)
-        || !commit_parts_strictest_map (&self->parts, request->view, &self->strictest_map)
-        || !s_guard_outcome (self)) {
+    if (!s_take_parts (self, request) || !s_find_strictest_map (self, request) || !s_guard_outcome (self)) {
         commit_destroy (&self);
         return NULL;
     }

@@ -79,7 +79,8 @@ typedef struct {
     //  Replaces the bytes of the lists if another thread has divided them already. The commit takes its
     //  content, and the outcome then has no value, as with `brief`. May be NULL.
     struct commit_parts *parts;
-    const view_t *view; // Only read by commit_new. May be NULL if no map has a min_sync above 1
+    const view_t *view; // Only read by commit_new, and only if the next field is above 1
+    uint32_t largest_min_sync; // Of that view
     //  By partition, until when it expects conflicts there. It updates this array, which may be NULL.
     uint64_t *contended_until;
 } commit_request_t;

@@ -62,6 +62,7 @@ struct commit {
     uint64_t fence, ticket;
     uint64_t *contended_until;
     buf_t strictest_map; // The written map with the largest min_sync; empty if that is 1
+    bool is_home_strictest; // A record of the home names that map
 
     //  Time limits
     uint64_t until;        // When it stops waiting for other transactions
@@ -118,7 +119,7 @@ commit_is_sliced (const commit_t *self)
     return commit_home (self)->slice != 0;
 }
 
-//  True if the transaction writes to a map whose min_sync is above 1.
+//  True if the transaction writes to a map that needs more than one replica.
 static inline bool
 commit_needs_min_sync (const commit_t *self)
 {

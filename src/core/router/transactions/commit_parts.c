@@ -176,18 +176,6 @@ commit_parts_clear (commit_parts_t *self)
 }
 
 bool
-commit_parts_strictest_map (const commit_parts_t *self, const view_t *view, buf_t *name)
-{
-    const map_settings_t *strictest = NULL;
-    for (uint32_t at = 0; view && self->writes && at < self->count; at++)
-        intent_find_strictest_map (view, bytes_of (NULL, 0), buf_bytes (&self->items[at].records),
-                                   &strictest);
-    if (strictest)
-        buf_add (name, strictest->name, strlen (strictest->name));
-    return !name->failed;
-}
-
-bool
 commit_parts_lack_replies (const commit_parts_t *self)
 {
     for (const commit_part_t *part = self->items; part < self->items + self->count; part++)

@@ -50,10 +50,6 @@ commit_parts_divide (commit_parts_t *self, const commit_request_t *request, uint
 void
 commit_parts_clear (commit_parts_t *self);
 
-//  Appends the name of the written map with the largest min_sync above 1. Returns false if out of memory.
-bool
-commit_parts_strictest_map (const commit_parts_t *self, const view_t *view, buf_t *name);
-
 bool
 commit_parts_lack_replies (const commit_parts_t *self);
 

@@ -242,7 +242,7 @@ s_prepare_part (commit_t *self, commit_part_t *part)
                         .parts = s_listed_parts (self, part),
                         .conditions = conditions,
                         .records = s_records (part) };
-    if (part == commit_home (self))
+    if (part == commit_home (self) && !self->is_home_strictest)
         conditions = s_with_min_sync (self, part, conditions);
     if (self->scratch.conditions.failed
         || !s_send_with_intent (self, part, &intent, &s_any_version, &conditions, &takeover))
@@ -305,7 +305,8 @@ commit_send_decide (commit_t *self, uint64_t now)
     intent_under_t under = s_prepared_version (home);
     intent_list_t records = s_records (home);
     intent_t intent = { .state = INTENT_COMMITTED, .parts = s_list (self->parts.count, &self->intent_keys) };
-    intent_list_t conditions = s_with_min_sync (self, home, s_empty_list);
+    intent_list_t conditions = self->is_home_strictest ? s_empty_list
+                                                       : s_with_min_sync (self, home, s_empty_list);
     if (self->scratch.conditions.failed
         || !s_send_with_intent (self, home, &intent, &under, &conditions, &records))
         self->status = ZGRID_NOMEM;

@@ -88,9 +88,7 @@ committer_set_view (committer_t *self, const view_t *view)
     self->view = view;
     if (self->losers) // A restore or a recovery can bring old versions back
         memset (self->losers, 0, sizeof *self->losers);
-    self->has_strict_maps = false;
-    for (uint32_t at = 0; view && at < view->maps_count; at++)
-        self->has_strict_maps = self->has_strict_maps || view->maps[at].min_sync > 1;
+    self->largest_min_sync = view ? view_largest_min_sync (view) : 1;
 }
 
 uint64_t
@@ -265,7 +263,8 @@ s_begin (run_t *run, uint64_t now)
     //  Ticket 0 asks the primaries to report claims. A series of claims must not use up all of its time.
     if (request.is_native && now < run->defers_until)
         request.options |= OPT_ticket;
-    request.view = self->has_strict_maps ? self->view : NULL;
+    request.view = self->view;
+    request.largest_min_sync = self->largest_min_sync;
     for (run_t *member = run; member; member = member->next_joined) {
         s_count_wait (member, now);
         member->contention = contention_of (&member->job.request);

@@ -62,7 +62,7 @@ struct committer {
     uint64_t start;
     resolver_t *resolver;
     const view_t *view;
-    bool has_strict_maps; // A map has a min_sync above 1
+    uint32_t largest_min_sync; // Of that view
     uint32_t *tags;       // NULL before the first transaction
     place_t **tails;      // The same. By key hash, the last place in its queue
     uint64_t *contended_until; // See commit_request_t. NULL before the first shared commit

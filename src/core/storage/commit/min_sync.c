@@ -6,7 +6,7 @@
 
 //  Finds the strictest map of an EXEC and of the intent that it prepares. Returns true if it ends an intent.
 static bool
-s_inspect_exec (const view_t *view, bytes_t value, const map_settings_t **strictest)
+s_inspect_exec (const view_t *view, bytes_t value, strictest_map_t *strictest)
 {
     mp_reader_t reader = mp_of (value);
     intent_list_t conditions, records;
@@ -14,7 +14,7 @@ s_inspect_exec (const view_t *view, bytes_t value, const map_settings_t **strict
     if (!mp_array (&reader, &count) || !intent_read_list (&reader, &conditions)
         || !intent_read_list (&reader, &records))
         return false;
-    intent_find_strictest_map (view, conditions.bytes, records.bytes, strictest);
+    intent_find_strictest_map (view, conditions.bytes, records.bytes, VIEW_COPIES_MAX, strictest);
 
     request_t first;
     intent_t intent;
@@ -24,7 +24,8 @@ s_inspect_exec (const view_t *view, bytes_t value, const map_settings_t **strict
     if (first.value.kind != VALUE_BYTES || !intent_read (first.value.bytes, &intent)
         || intent.state != INTENT_PREPARED)
         return true;
-    intent_find_strictest_map (view, intent.conditions.bytes, intent.records.bytes, strictest);
+    intent_find_strictest_map (view, intent.conditions.bytes, intent.records.bytes, VIEW_COPIES_MAX,
+                               strictest);
     return false;
 }
 
@@ -33,19 +34,20 @@ min_sync_check_reply (op_context_t *call)
 {
     const view_t *view = call->storage->cluster.view;
     const request_t *request = call->request;
-    const map_settings_t *strictest = NULL;
+    strictest_map_t strictest = { .min_sync = 1 };
     bool ends_intent = false;
-    if (!view || !view->maps_count || call->out->failed || LEFT_OUT (min_sync_reply))
+    if (min_sync_is_trivial (call->storage, call->partition) || call->out->failed
+        || LEFT_OUT (min_sync_reply))
         return;
     if (request->op == OP_EXEC && request->value.kind == VALUE_TREE)
         ends_intent = s_inspect_exec (view, request->value.bytes, &strictest);
     else if (call->options.given & OPT_into)
-        strictest = view_map (view, call->options.into);
-    if (!strictest || call->partition->primary.others_count + 1U >= strictest->min_sync)
+        strictest.min_sync = view_min_sync (view, call->options.into);
+    if (call->partition->primary.others_count + 1U >= strictest.min_sync)
         return;
     call->out->size = call->out_at;
     if (ends_intent)
         call_refuse_for (call, REFUSAL_ENDED_BELOW_MIN_SYNC);
     else
-        call_refuse (call, ZGRID_MAYBE, "the write has fewer replicas than the map's min_sync requires");
+        call_refuse (call, ZGRID_MAYBE, "the write has fewer replicas than min_sync requires");
 }

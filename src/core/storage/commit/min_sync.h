@@ -6,12 +6,20 @@
 
 #include "storage/requests/call.h"
 
+//  True if the partition has enough in-sync replicas for any map, without looking one up.
+static inline bool
+min_sync_is_trivial (const storage_t *self, const partition_t *part)
+{
+    const view_t *view = self->cluster.view;
+    return !view || (!view->maps_count && part->primary.others_count + 1U >= view->floor);
+}
+
 //  True if the partition has enough in-sync replicas for the map. A standalone node has one.
 static inline bool
 min_sync_is_met (const storage_t *self, const partition_t *part, bytes_t map)
 {
-    const view_t *view = self->cluster.view;
-    return !view || !view->maps_count || part->primary.others_count + 1U >= view_map (view, map)->min_sync;
+    return min_sync_is_trivial (self, part)
+           || part->primary.others_count + 1U >= view_min_sync (self->cluster.view, map);
 }
 
 //  Replaces the call's reply with MAYBE if any map that its request names has too few replicas. This is for

@@ -7,6 +7,7 @@
 #include "base/text/utf8.h"
 #include "data/collections/collection.h"
 #include "data/partition/intent.h"
+#include "storage/commit/min_sync.h"
 #include "storage/limits/request_limits.h"
 #include "storage/limits/storage_limits.h"
 #include "storage/limits/storage_maps.h"
@@ -196,12 +197,11 @@ exec_check_place (op_context_t *call, const request_t *request)
     if (partition != call->partition->id)
         return s_refuse (call, ZGRID_MALFORMED,
                          "the keys are in several partitions; give them the same {tag}");
-    if (!view || !view->maps_count)
+    if (min_sync_is_trivial (self, call->partition))
         return true;
-    const map_settings_t *settings = view_map (view, request->map);
-    if (settings->mode == MAP_AP)
+    if (view_map (view, request->map)->mode == MAP_AP)
         return s_refuse (call, ZGRID_NOT_IN_AP_MODE, "a map in ap mode has no transactions");
-    if (call->partition->primary.others_count + 1U >= settings->min_sync)
+    if (min_sync_is_met (self, call->partition, request->map))
         return true;
     call->is_below_min_sync = true;
     return call->decided || call_refuse_min_sync (call, request->map);

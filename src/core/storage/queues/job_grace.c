@@ -39,12 +39,12 @@ s_is_recent (uint64_t at, uint64_t now)
     return at && now < at + JOB_GRACE_MS;
 }
 
-//  A map with min_sync keeps rejecting ACKs after a failover, until enough replicas are in sync again.
+//  A partition below min_sync keeps rejecting ACKs after a failover, until enough replicas are in sync again.
 static bool
 s_lacked_replicas (const storage_t *storage, partition_t *part, const store_t *companion, uint64_t now)
 {
     const view_t *view = storage->cluster.view;
-    unsigned needed = view ? view_map (view, companion_owner (map_name (companion->map)))->min_sync : 1;
+    unsigned needed = view ? view_min_sync (view, companion_owner (map_name (companion->map))) : 1;
     if (part->primary.others_count + 1u < needed)
         part->queues->below_min_sync_at = now;
     return needed > 1 && s_is_recent (part->queues->below_min_sync_at, now);

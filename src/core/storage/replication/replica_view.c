@@ -365,10 +365,8 @@ s_settle (storage_t *self, partition_t *part)
 static void
 s_check_min_sync (storage_t *self, partition_t *part)
 {
-    const view_t *view = self->cluster.view;
-    for (uint32_t index = 0; part->waits.count && index < view->maps_count; index++)
-        if (view->maps[index].min_sync > part->primary.others_count + 1u)
-            replica_abandon (self, part);
+    if (part->waits.count && view_largest_min_sync (self->cluster.view) > part->primary.others_count + 1u)
+        replica_abandon (self, part);
 }
 
 //  A parked poll assumes that it sees every commit of its partitions.

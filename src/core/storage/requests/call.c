@@ -90,10 +90,10 @@ bool
 call_refuse_min_sync (op_context_t *call, bytes_t map)
 {
     storage_t *self = call->storage;
-    alarms_raise (&self->alarms, FINDING_MIN_SYNC, 1, view_map (self->cluster.view, map)->min_sync, map,
+    alarms_raise (&self->alarms, FINDING_MIN_SYNC, 1, view_min_sync (self->cluster.view, map), map,
                   call->moment.now);
     return call_refuse_with (call, ZGRID_UNAVAILABLE, REFUSAL_MIN_SYNC,
-                             "fewer replicas are in sync than the map's min_sync requires");
+                             "fewer replicas are in sync than min_sync requires");
 }
 
 static bool

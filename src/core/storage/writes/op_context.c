@@ -276,12 +276,21 @@ call_await_disk (op_context_t *call)
         s_await_batch (call, call->storage->logs.ap_batch);
 }
 
+//  BYE names no map. EXEC checks those of its records, because the steps that end a transaction must not be
+//  refused. No replica can be rebuilt until a restore has ended, and meanwhile the backup has the data too.
+static bool
+s_is_exempt_from_min_sync (const op_context_t *call)
+{
+    unsigned op = call->request->op;
+    return op == OP_BYE || op == OP_EXEC || (op == OP_RESTORE && call->storage->cluster.restoring);
+}
+
 //  Returns false after refusing the request.
 static bool
 s_has_min_sync (op_context_t *call)
 {
     return min_sync_is_met (call->storage, call->partition, call->request->map)
-           || call_refuse_min_sync (call, call->request->map);
+           || s_is_exempt_from_min_sync (call) || call_refuse_min_sync (call, call->request->map);
 }
 
 //  Keeps a run in order, however its records were refused, lost or resent (replication 8). A stale

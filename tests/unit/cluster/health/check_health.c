@@ -73,7 +73,8 @@ s_count (finding_level_t level)
 {
     unsigned count = 0;
     for (unsigned kind = 0; kind < FINDING_LIMIT; kind++)
-        count += finding_info ((finding_kind_t) kind)->level == level ? s_found[kind] : 0;
+        if (kind != FINDING_NO_FLOOR) // Most of these clusters have two replicas
+            count += finding_info ((finding_kind_t) kind)->level == level ? s_found[kind] : 0;
     return count;
 }
 
@@ -117,7 +118,8 @@ TEST (the_only_copy_is_not_safe_though_all_is_healthy)
 
     s_begin (3, 1);
     ck_assert (!s_look (true, false));
-    ck_assert_uint_eq (s_count (FINDING_FAULT) + s_count (FINDING_HINT), 0);
+    ck_assert_uint_eq (s_count (FINDING_FAULT), 0);
+    ck_assert_uint_eq (s_found[FINDING_NO_FLOOR], 1);
     s_end ();
 }
 
@@ -356,6 +358,46 @@ TEST (maps_that_refuse_writes_are_named)
         (char *) text.data,
         "1 partitions reject writes to map orders because they have fewer replicas than its min_sync of 2");
     buf_clear (&text);
+    s_end ();
+}
+
+static bool
+s_says (finding_kind_t kind, const char *words)
+{
+    buf_t text = BUF_INIT;
+    s_look (true, false);
+    finding_describe (&s_last[kind], s_view, &text);
+    buf_add (&text, "", 1);
+    bool says = s_found[kind] && strstr ((char *) text.data, words);
+    buf_clear (&text);
+    return says;
+}
+
+TEST (a_floor_of_one_is_reported_with_the_next_step)
+{
+    s_begin (3, 2);
+    ck_assert (s_says (FINDING_NO_FLOOR, "run `zgrid set copies 3`"));
+    s_view->copies = 5;
+    ck_assert (s_says (FINDING_NO_FLOOR, "run `zgrid set copies 5`"));
+    s_view->floor_wanted = 1;
+    ck_assert (s_says (FINDING_NO_FLOOR, "run `zgrid set min_sync 2`"));
+    s_view->level = VIEW_LEVEL_OLDEST;
+    ck_assert (s_says (FINDING_NO_FLOOR, "after `zgrid upgrade finish`"));
+    s_end ();
+}
+
+TEST (two_members_are_healthy_unless_a_third_has_failed)
+{
+    s_begin (2, 3);
+    s_view->floor_wanted = VIEW_FLOOR;
+    ck_assert (s_says (FINDING_NO_FLOOR, "add members"));
+    ck_assert_uint_eq (s_count (FINDING_FAULT), 0);
+    s_view->floor = VIEW_FLOOR;
+    ck_assert (s_says (FINDING_AT_FLOOR, "no member can be spared"));
+    ck_assert (!s_orderly);
+    ck_assert_uint_eq (s_found[FINDING_FEW_MEMBERS], 1);
+    s_view->parts[0].reps_count = 1;
+    ck_assert (s_says (FINDING_MIN_SYNC, "1 partitions reject writes because"));
     s_end ();
 }
 

@@ -162,6 +162,7 @@ TEST (a_commit_ends_whatever_its_replies_are)
         buf_t records = BUF_INIT;
         s_fault_odds = 2 + dice_roll (&s_dice, 12);
         commit_request_t request = s_random_request (&records, view);
+        request.largest_min_sync = request.view ? view_largest_min_sync (view) : 1;
         commit_t *commit = commit_new (&port, serial, &request, 0);
         ck_assert_ptr_nonnull (commit);
         unsigned status = s_run_to_end (commit);

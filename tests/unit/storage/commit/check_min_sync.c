@@ -1,4 +1,4 @@
-//  check_min_sync: a primary loses its backup while the map "strict" needs two replicas.
+//  check_min_sync: a primary loses its backup while the map "strict" needs two replicas, or every map does.
 //  SPDX-License-Identifier: MPL-2.0
 #include "data/partition/intent.h"
 #include "lib/copies.h"
@@ -94,6 +94,52 @@ TEST (an_abort_is_never_refused)
     s_remove_backup ();
     ck_assert_int_eq (s_step (S_ABORT, "strict"), ZGRID_OK);
     ck_assert_int_eq (s_ask ((copies_ask_t) { .op = OP_GET, .map = "strict", .id = 9 }), ZGRID_NOTFOUND);
+}
+
+//  From here on, no map is declared.
+static void
+s_raise_floor (void)
+{
+    view_remove_map (s_copies.view, bytes_str ("strict"));
+    s_copies.view->floor = VIEW_FLOOR;
+    copies_publish (&s_copies, -1);
+}
+
+TEST_LOOP (the_floor_rejects_writes_to_every_map_but_not_reads, 0, 2)
+{
+    s_raise_floor ();
+    if (_i) {
+        ck_assert (view_set_map (s_copies.view, &(map_settings_t) { .name = "lax", .min_sync = 1 }));
+        copies_publish (&s_copies, -1);
+    }
+    ck_assert_int_eq (s_ask ((copies_ask_t) { .op = OP_INCR, .map = "lax", .id = 7 }), ZGRID_OK);
+    s_remove_backup ();
+    ck_assert_int_eq (s_ask ((copies_ask_t) { .op = OP_INCR, .map = "lax", .id = 8 }), ZGRID_UNAVAILABLE);
+    ck_assert_int_eq (s_step (S_EXECUTE, "lax"), ZGRID_UNAVAILABLE);
+    ck_assert_int_eq (s_step (S_PREPARE, "lax"), ZGRID_UNAVAILABLE);
+    ck_assert_int_eq (s_ask ((copies_ask_t) { .op = OP_GET, .map = "lax", .id = 9 }), ZGRID_OK);
+    ck_assert_str_eq (s_copies.replies[0].text, "1");
+}
+
+TEST (a_waiting_write_is_not_acknowledged_below_the_floor)
+{
+    s_raise_floor ();
+    s_copies.cut[0][1] = true;
+    ck_assert_int_eq (s_step (S_EXECUTE, "lax"), -1);
+    s_remove_backup ();
+    ck_assert_uint_eq (s_copies.reply_count, 1);
+    ck_assert_uint_ne (s_copies.replies[0].status, ZGRID_OK);
+    ck_assert_int_eq (s_step (S_EXECUTE, "lax"), ZGRID_MAYBE);
+}
+
+TEST_LOOP (a_transaction_still_ends_below_the_floor, 0, 2)
+{
+    s_raise_floor ();
+    ck_assert_int_eq (s_step (S_PREPARE, "lax"), ZGRID_OK);
+    s_remove_backup ();
+    ck_assert_int_eq (s_step (_i ? S_ABORT : S_FINISH, "lax"), _i ? ZGRID_OK : ZGRID_MAYBE);
+    ck_assert_int_eq (s_ask ((copies_ask_t) { .op = OP_GET, .map = "lax", .id = 9 }),
+                      _i ? ZGRID_NOTFOUND : ZGRID_OK);
 }
 
 //  In the second loop, the operator lowers min_sync before the wait is over.
