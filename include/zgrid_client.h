@@ -630,6 +630,11 @@ typedef struct {
 ZGRID_EXPORT void
 zgrid_client_skip_kept (zgrid_client_t *self, bool skips);
 
+//  Marks the client's requests as those of a mirror. They can then change mirrored maps, but no others except
+//  "zgrid.mirror". It needs the `write` and `lock` permissions on that map, and `admin` to destroy a map.
+ZGRID_EXPORT void
+zgrid_client_act_as_mirror (zgrid_client_t *self, bool is_mirror);
+
 //  options NULL: defaults. Everything is copied. The caller owns it. NULL if out of memory.
 ZGRID_EXPORT zgrid_iterator_t *
 zgrid_iterator_open (zgrid_client_t *client, const char *map, const zgrid_iterator_options_t *options);

@@ -36,11 +36,13 @@ typedef struct {
     uint32_t heartbeat_ms; // Interval of empty batches while nothing changes (0: 5,000; at most 60,000)
     uint32_t reserved;     // Padding, which is ignored
     bool elements;         // Report what has changed in a collection, and leased jobs. Also set it to resume
+    char padding[7];       // Ignored
+    bool transactions;     // Allow zgrid_watch_transactions and zgrid_watch_sync. Also set it to resume
 } zgrid_watch_options_t;
 
 #define ZGRID_WATCH_OPTIONS_INIT                                                                             \
     {                                                                                                        \
-        sizeof (zgrid_watch_options_t), { NULL, 0 }, { NULL, 0 }, false, 0, NULL, 0, 0, false                \
+        sizeof (zgrid_watch_options_t), { NULL, 0 }, { NULL, 0 }, false, 0, NULL, 0, 0, false, { 0 }, false  \
     }
 
 typedef enum {
@@ -114,6 +116,20 @@ zgrid_watch_in_snapshot (const zgrid_watch_t *self);
 //  batch, including the snapshot.
 ZGRID_EXPORT bool
 zgrid_watch_behind (const zgrid_watch_t *self);
+
+//  With the option `transactions`, returns a number for each change of the last zgrid_watch_next_batch, or
+//  NULL in place of all zeros. The changes of a transaction across partitions have the same number in the
+//  watches of all maps. Other changes have 0, and were made together if they have the same partition and
+//  version.
+ZGRID_EXPORT const uint64_t *
+zgrid_watch_transactions (const zgrid_watch_t *self);
+
+//  With that option, starts to catch up without waiting. Once zgrid_watch_is_synced returns true, the program
+//  has received all earlier writes, and the rest of every transaction that any watch had begun to deliver.
+ZGRID_EXPORT void
+zgrid_watch_sync (zgrid_watch_t *self);
+ZGRID_EXPORT bool
+zgrid_watch_is_synced (const zgrid_watch_t *self);
 
 //  Calls fn (watch, arg) whenever a batch or an error arrives, in the same way as the callback of a future,
 //  and immediately if one is waiting. fn should receive with a timeout of 0 until it gets ZGRID_TIMEOUT,

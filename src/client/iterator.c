@@ -269,6 +269,12 @@ zgrid_client_skip_kept (zgrid_client_t *self, bool skips)
     self->skips_kept = skips;
 }
 
+void
+zgrid_client_act_as_mirror (zgrid_client_t *self, bool is_mirror)
+{
+    self->is_mirror = is_mirror;
+}
+
 int
 zgrid_client_size (zgrid_client_t *self, const char *map, uint64_t *count)
 {

@@ -52,7 +52,9 @@ s_add (zgrid_pipeline_t *self, record_t record, const zgrid_options_t *given, in
                            : record.op == OP_DEL     ? OPT_skipkept
                                                      : request_peek_option (record.op);
     //  Most replies have no metadata, and decoding takes time
-    if (status == ZGRID_OK && (given || copying || self->client->timeout_ms != CLIENT_TIMEOUT_MS || waits)) {
+    if (status == ZGRID_OK
+        && (given || copying || self->client->is_mirror || self->client->timeout_ms != CLIENT_TIMEOUT_MS
+            || waits)) {
         uint32_t timeout_ms; // The pipeline has one timeout for all
         status = request_options (self->client, given, &options, &timeout_ms);
         request_wait (self->client, record.op, &options, &timeout_ms);

@@ -8,7 +8,8 @@
 
 #define S_HEARTBEAT_MS 5000u
 #define S_CHANGE_FIELDS 6u
-#define S_LASTING_OPTIONS (OPT_count | OPT_elements | OPT_skipkept | OPT_commits | OPT_rows)
+#define S_LASTING_OPTIONS                                                                                    \
+    (OPT_count | OPT_elements | OPT_skipkept | OPT_commits | OPT_rows | OPT_transactions)
 
 static const char *const s_kinds[] = { [ZGRID_CHANGE_PUT] = "put",
                                        [ZGRID_CHANGE_DELETE] = "delete",
@@ -28,9 +29,10 @@ typedef struct {
 //  A decoded reply. Everything in it points into the future.
 typedef struct {
     zgrid_future_t *future;
-    buf_t changes; // Array of zgrid_change_t
-    buf_t marks;   // Array of watch_mark_t
-    buf_t ends;    // Array of uint32_t; see watch_commit_ends
+    buf_t changes;      // Array of zgrid_change_t
+    buf_t marks;        // Array of watch_mark_t
+    buf_t ends;         // Array of uint32_t; see watch_commit_ends
+    buf_t transactions; // Array of uint64_t, or empty
     size_t count, taken;
     bytes_t cursor; // The position after the whole batch
     bool snapshot, more, completes, reachable;
@@ -250,11 +252,25 @@ s_parse_ends (bytes_t encoded, watch_batch_t *batch, uint32_t changes)
 }
 
 static bool
+s_parse_transactions (bytes_t encoded, watch_batch_t *batch, uint32_t changes)
+{
+    mp_reader_t reader = mp_of (encoded);
+    uint32_t count;
+    uint64_t name;
+    if (!mp_array (&reader, &count) || count != changes)
+        return false;
+    for (; count && mp_uint (&reader, &name); count--)
+        buf_add (&batch->transactions, &name, sizeof name);
+    return count == 0;
+}
+
+static bool
 s_parse_state (mp_reader_t *reader, watch_batch_t *batch, uint32_t changes)
 {
     uint32_t pairs;
     batch->snapshot = batch->more = batch->completes = batch->reachable = false;
     buf_reset (&batch->ends);
+    buf_reset (&batch->transactions);
     if (!mp_map (reader, &pairs))
         return false;
     while (pairs--) {
@@ -270,7 +286,8 @@ s_parse_state (mp_reader_t *reader, watch_batch_t *batch, uint32_t changes)
             batch->completes = is_true;
         else if (bytes_equal (name, bytes_str ("reachable")))
             batch->reachable = is_true;
-        else if (bytes_equal (name, bytes_str ("ends")) && !s_parse_ends (value, batch, changes))
+        else if ((bytes_is (name, "ends") && !s_parse_ends (value, batch, changes))
+                 || (bytes_is (name, "transactions") && !s_parse_transactions (value, batch, changes)))
             return false;
     }
     return true;
@@ -300,7 +317,7 @@ s_parse_batch (zgrid_watch_t *self, bytes_t reply)
     }
     if (!s_parse_state (&reader, batch, count))
         return ZGRID_WRONGTYPE;
-    if (batch->changes.failed || batch->marks.failed || batch->ends.failed
+    if (batch->changes.failed || batch->marks.failed || batch->ends.failed || batch->transactions.failed
         || !buf_reserve (&self->cursor, marks_size + batch->cursor.size + 1))
         return ZGRID_NOMEM;
     batch->count = count;
@@ -421,7 +438,8 @@ s_configure (zgrid_watch_t *self, const zgrid_watch_options_t *given)
     self->options.count = options.batch;
     self->options.given = (options.prefix.data ? OPT_prefix : 0) | (self->in_snapshot ? OPT_snapshot : 0)
                           | (options.batch ? OPT_count : 0) | (options.elements ? OPT_elements : 0)
-                          | (self->client->skips_kept ? OPT_skipkept : 0) | OPT_checkpoints;
+                          | (self->client->skips_kept ? OPT_skipkept : 0) | OPT_checkpoints
+                          | (options.transactions ? OPT_commits | OPT_transactions : 0);
     if (given && given->size < sizeof given->size)
         s_fail (self, ZGRID_MALFORMED, "initialize the options with ZGRID_WATCH_OPTIONS_INIT");
     else if (options.key.data && options.prefix.data)
@@ -505,6 +523,7 @@ zgrid_watch_destroy (zgrid_watch_t **self_p)
     buf_clear (&self->batch.changes);
     buf_clear (&self->batch.marks);
     buf_clear (&self->batch.ends);
+    buf_clear (&self->batch.transactions);
     buf_clear (&self->cursor);
     buf_clear (&self->key);
     mem_free (self->map);
@@ -564,6 +583,25 @@ bool
 zgrid_watch_behind (const zgrid_watch_t *self)
 {
     return !self->opened || self->in_snapshot || self->batch.more || self->batch.taken < self->batch.count;
+}
+
+const uint64_t *
+zgrid_watch_transactions (const zgrid_watch_t *self)
+{
+    const buf_t *names = &self->batch.transactions;
+    return names->size ? (const uint64_t *) (const void *) names->data : nullptr;
+}
+
+void
+zgrid_watch_sync (zgrid_watch_t *self)
+{
+    watch_request_sync (self, self->wanted_sync + 1);
+}
+
+bool
+zgrid_watch_is_synced (const zgrid_watch_t *self)
+{
+    return self->completed_sync == self->wanted_sync && !self->batch.unread;
 }
 
 void

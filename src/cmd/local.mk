@@ -8,6 +8,7 @@ libzgrid_transfer_la_SOURCES = \
     src/cmd/transfer/copy/copy_groups.c src/cmd/transfer/copy/copy_reader.c src/cmd/transfer/copy/mirror_plan.c \
     src/cmd/transfer/copy/mirror_status.c src/cmd/transfer/copy/resp_dump.c src/cmd/transfer/copy/source_checks.c \
     src/cmd/transfer/copy/source_format.c \
+    src/cmd/transfer/copy/mirror_cut.c src/cmd/transfer/copy/mirror_step.c \
     src/cmd/transfer/table/csv.c src/cmd/transfer/table/table_columns.c src/cmd/transfer/table/table_layout.c
 
 #  The daemon, and the command-line tool
@@ -36,6 +37,8 @@ zgrid_SOURCES = \
     src/cmd/transfer/target_write.c \
     src/cmd/transfer/mirror/metrics_server.c src/cmd/transfer/mirror/mirror.c src/cmd/transfer/mirror/mirror_finish.c \
     src/cmd/transfer/mirror/mirror_jobs.c src/cmd/transfer/mirror/mirror_leases.c src/cmd/transfer/mirror/mirror_map.c \
+    src/cmd/transfer/mirror/mirror_apply.c src/cmd/transfer/mirror/mirror_commit.c src/cmd/transfer/mirror/mirror_locks.c \
+    src/cmd/transfer/mirror/mirror_session.c src/cmd/transfer/mirror/mirror_state.c \
     src/cmd/zgrid/complete.c src/cmd/zgrid/demo.c src/cmd/zgrid/zgrid.c \
     src/cmd/zgrid/command_line/commands.c src/cmd/zgrid/command_line/context.c src/cmd/zgrid/command_line/help.c \
     src/cmd/zgrid/command_line/input_lines.c src/cmd/zgrid/command_line/json.c src/cmd/zgrid/command_line/near.c \

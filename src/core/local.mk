@@ -184,6 +184,7 @@ libzgrid_core_la_SOURCES += \
     src/core/storage/feeds/snapshot_reader.c \
     src/core/storage/budgets/budget.c src/core/storage/budgets/budgets.c \
     src/core/storage/gate/claims.c src/core/storage/gate/gate.c src/core/storage/gate/tickets.c \
+    src/core/storage/gate/mirrored_maps.c \
     src/core/storage/limits/companion_sweep.c src/core/storage/limits/election_reserve.c \
     src/core/storage/limits/eviction.c src/core/storage/limits/limit_usage.c src/core/storage/limits/memory_plan.c \
     src/core/storage/limits/followed_maps.c src/core/storage/limits/footprint.c src/core/storage/limits/map_limits.c \

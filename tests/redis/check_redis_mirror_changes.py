@@ -72,9 +72,13 @@ def repeats_changes(source, target, mirror):
         check(text != TEMPLATES or mirror.metric("rereads_total") == 0, "a collection was copied whole")
     source.send([("RPUSH", "shared", 1)])
     mirror.converges("a list arrives")
-    target.send([("RPUSH", "shared", "stray")])
+    target.lose("default", "shared")
     source.send([("RPUSH", "shared", 2)])
-    mirror.converges("a copy that someone else has written is replaced")
+    mirror.converges("a copy that the target has lost is replaced")
+    rereads = mirror.metric("rereads_total")
+    source.send([("EVAL", "for n = 1, 1200 do redis.call('RPUSH', KEYS[1], n) end", 1, "shared")])
+    mirror.converges("a long run of changes arrives")
+    check(mirror.metric("rereads_total") == rereads, "a long run of changes is not repeated")
 
 
 @contextlib.contextmanager
@@ -117,6 +121,7 @@ def keeps_a_busy_list_whole(source, target):
 
 
 def imports_a_busy_list_whole(_, target):
+    target.tool("promote", "default")
     with servers.Redis() as redis, Wire(redis.address) as wire, rotating(wire):
         tool = Tool("-s", target.endpoint, "--key", target.admin, "import", "redis://%s:%d" % redis.address)
         tool.process.wait()  # The verification may find that the list has moved on
@@ -163,8 +168,8 @@ def switches_over(source, target):
         target.tool("--map", "zgrid.mirror", "del", "work")
         with Mirror(source, target, "work", "--replace") as mirror:
             wait("the jobs arrive", lambda: len(new) == 2, 60)
-            target.tool("--map", "work", "del", "jobs")
-            Mirror(source, target, "work", "--finish").ends(1, "MISMATCH", "lacks 2 of the keys in map work")
+            target.lose("work", "jobs")
+            Mirror(source, target, "work", "--finish").ends(1, "MISMATCH", "lacks 1 of the keys in map work")
             check(drain(old) == ["a2", "a4"], "the source's jobs")
             lease_some(old, "b")
             wait("the jobs arrive", lambda: len(new) == 2 and len(target.tool("--map", "zgrid.mirror", "dump").lines) == 11, 60)
@@ -259,12 +264,14 @@ def reports_what_is_missing(source, target):
     with Mirror(source, target, "cache") as mirror:
         wait("the keys arrive", lambda: len(target.entries("cache")) == 3, 60)
         mirror.stop()
-    target.tool("--map", "cache", "del", "key:0")
+    target.lose("cache", "key:0")
     Mirror(source, target, "cache", "--finish").ends(1, "MISMATCH", "lacks 1 of the keys in map cache")
     with zgrid.connect(source.url) as grid:
         target.tool("--map", "zgrid.mirror", "put", "cache", grid.map("cache").watch(snapshot=True).cursor)
+    Tool("-s", target.endpoint, "--key", target.admin, "promote", "cache").ends(1, "MISMATCH", "map cache is not complete")
     for _ in range(2):
-        Tool("-s", target.endpoint, "--key", target.admin, "promote", "cache").ends(6, None, "map cache lacks keys")
+        Tool("-s", target.endpoint, "--key", target.admin, "promote", "cache", "--accept-data-loss") \
+            .ends(6, None, "map cache lacks keys")
     Mirror(source, target, "cache", "--finish").ends(1, "EXISTS", "zgrid promote")
 
 
@@ -278,7 +285,7 @@ def reports_keys_that_the_snapshot_skipped(source, target):
             source.send(writes)
             check(watch.poll(60), "the first key arrives")
             target.tool("--map", "zgrid.mirror", "put", "changing", watch.cursor)
-    Tool("-s", target.endpoint, "--key", target.admin, "promote", "changing").ends(6, None, "map changing lacks keys")
+    Tool("-s", target.endpoint, "--key", target.admin, "promote", "changing").ends(1, "MISMATCH", "not complete")
 
 
 def keeps_delayed_jobs_that_the_queue_refuses(source, target):

@@ -23,7 +23,7 @@ REDIS_TESTS += tests/redis/check_redis_plaintext.py tests/redis/check_redis_vola
 EXTRA_DIST += tests/redis/recipes/asynq/go.mod tests/redis/recipes/asynq/go.sum tests/redis/recipes/asynq/main.go
 REDIS_TESTS += tests/redis/check_redis_migration.py
 REDIS_TESTS += tests/redis/check_redis_import.py tests/redis/check_redis_mirror.py \
-    tests/redis/check_redis_mirror_changes.py
+    tests/redis/check_redis_mirror_changes.py tests/redis/check_redis_mirror_standby.py
 EXTRA_DIST += tests/redis/imports.py tests/redis/mirrors.py
 EXTRA_DIST += tests/redis/installers.sh
 EXTRA_DIST += tests/redis/queues/node/package.json tests/redis/queues/node/package-lock.json \

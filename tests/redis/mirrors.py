@@ -2,15 +2,21 @@
 
 SPDX-License-Identifier: MPL-2.0
 """
+import contextlib
 import os
 import re
+import signal
 import subprocess
+import sys
 import urllib.request
 
 import servers
 from imports import Tool, dump, send_all
 from servers import check
 from wire import Wire
+
+sys.path.insert(0, os.path.join(servers.cluster.SOURCE, "clients", "python"))
+import zgrid  # noqa: E402
 
 
 class Side:
@@ -63,6 +69,11 @@ class Side:
     def tool(self, *words):
         return Tool("-s", self.endpoint, "--key", self.admin, *words).ends(0)
 
+    def lose(self, name, key):
+        """Removes a key from a mirrored map, as eviction would."""
+        with zgrid.connect(self.url) as grid:
+            grid.request("DEL", name, key.encode(), mirror=True)
+
     def entries(self, name="default"):
         return dump(name, "-s", self.endpoint, "--key", self.admin)
 
@@ -81,6 +92,14 @@ class Mirror(Tool):
                 return float(re.search(r'^zgrid_mirror_%s\{map="default"\} (.*)$' % name, page.read().decode(), re.M)[1])
         except OSError:
             return None
+
+    @contextlib.contextmanager
+    def paused(self):
+        self.process.send_signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            self.process.send_signal(signal.SIGCONT)
 
     def converges(self, what, name="default"):
         self.until(what, lambda: self.target.entries(name) == self.source.entries(name))

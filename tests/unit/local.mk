@@ -200,6 +200,7 @@ CORE_TESTS += tests/unit/storage/feeds/check_range_sums
 CORE_TESTS += tests/unit/storage/feeds/check_replica_history
 
 CORE_TESTS += tests/unit/storage/gate/check_gate
+CORE_TESTS += tests/unit/storage/gate/check_mirrored_maps
 CORE_TESTS += tests/unit/storage/commit/check_barrier
 CORE_TESTS += tests/unit/storage/commit/check_fence_expiry
 CORE_TESTS += tests/unit/storage/commit/check_min_sync
@@ -382,7 +383,9 @@ CORE_TESTS += tests/unit/copy/check_archive_collections
 CORE_TESTS += tests/unit/copy/check_copy_batch
 CORE_TESTS += tests/unit/copy/check_copy_elements
 CORE_TESTS += tests/unit/copy/check_copy_reader
+CORE_TESTS += tests/unit/copy/check_mirror_cut
 CORE_TESTS += tests/unit/copy/check_mirror_plan
+CORE_TESTS += tests/unit/copy/check_mirror_step
 CORE_TESTS += tests/unit/copy/check_mirror_status
 CORE_TESTS += tests/unit/copy/check_resp_dump
 CORE_TESTS += tests/unit/copy/check_source_checks

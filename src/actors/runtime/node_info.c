@@ -79,19 +79,29 @@ node_info_random (uint8_t random[SESSION_RANDOM])
     return getrandom (random, SESSION_RANDOM, 0) == SESSION_RANDOM;
 }
 
-//  Adds the names of the protected maps that the user may write, and returns their number.
-static uint32_t
-s_list_protected (const view_t *view, const user_t *user, buf_t *names)
+//  Adds a field to `fields` that lists the mirrored or the protected maps that the user may write. Returns
+//  false, and adds nothing, if there are none.
+static bool
+s_list_maps (const view_t *view, const user_t *user, bool lists_mirrored, buf_t *fields)
 {
+    buf_t names = BUF_INIT;
     uint32_t count = 0;
     for (uint32_t at = 0; view && at < view->maps_count; at++) {
         const map_settings_t *map = &view->maps[at];
-        if (map->protected && (!user || users_may (user, RIGHT_WRITE, bytes_str (map->name)))) {
-            wire_add_text (names, map->name);
+        if ((lists_mirrored ? map->mirrored : map->protected)
+            && (!user || users_may (user, RIGHT_WRITE, bytes_str (map->name)))) {
+            wire_add_text (&names, map->name);
             count++;
         }
     }
-    return count;
+    if (count) {
+        wire_add_text (fields, lists_mirrored ? "mirrored" : "protected");
+        wire_add_array (fields, count);
+        buf_add (fields, names.data, names.size);
+    }
+    fields->failed |= names.failed;
+    buf_clear (&names);
+    return count > 0;
 }
 
 //  Only AP maps need the time at which a request was sent, so other clusters' clients are spared the work.
@@ -109,10 +119,11 @@ node_info_hello (const node_info_t *info, const request_t *request, const uint8_
                  const user_t *user, const view_t *view, uint64_t wall, bool is_proxied, buf_t *out)
 {
     buf_t tree = BUF_INIT, rights = BUF_INIT, names = BUF_INIT;
-    uint32_t protected_count = s_list_protected (view, user, &names);
+    uint32_t lists = s_list_maps (view, user, false, &names);
+    lists += s_list_maps (view, user, true, &names);
     bool has_clock = s_wants_send_times (view);
     wire_add_map (&tree, info->pairs + 1 + (session ? 1 : 0) + (user ? 2 : 0) + info->is_isolated + is_proxied
-                             + (protected_count > 0) + has_clock);
+                             + lists + has_clock);
     buf_add (&tree, info->hello.data, info->hello.size);
     wire_add_named_uint (&tree, "era", info->era);
     if (has_clock)
@@ -132,11 +143,7 @@ node_info_hello (const node_info_t *info, const request_t *request, const uint8_
         wire_add_named_text (&tree, "rights", rights.failed ? "" : (const char *) rights.data);
         buf_clear (&rights);
     }
-    if (protected_count) {
-        wire_add_text (&tree, "protected");
-        wire_add_array (&tree, protected_count);
-        buf_add (&tree, names.data, names.size);
-    }
+    buf_add (&tree, names.data, names.size);
     if (tree.failed || names.failed)
         wire_reply_error (out, request->id, ZGRID_NOMEM, "out of memory");
     else

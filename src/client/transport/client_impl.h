@@ -437,6 +437,7 @@ struct zgrid_client {
     int64_t age;          // Of the last result of a blocking call, if it came from a copy; else -1
     bool is_encoded;      // The value of that result is MessagePack
     bool skips_kept;      // See zgrid_client_skip_kept
+    bool is_mirror;       // See zgrid_client_act_as_mirror
     uint8_t cause_status; // Status of the last refusal,
     char cause[160];      // and its text
     char error[320];

@@ -108,6 +108,7 @@ request_options (const zgrid_client_t *client, const zgrid_options_t *given, opt
         if (given->timeout_ms)
             *timeout_ms = given->timeout_ms;
     }
+    options->given |= client->is_mirror ? OPT_mirror : 0;
     //  The server uses the same deadline
     if (*timeout_ms != CLIENT_TIMEOUT_MS) {
         options->given |= OPT_deadline;

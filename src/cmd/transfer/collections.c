@@ -128,11 +128,10 @@ static void
 s_add_record (collections_writer_t *self, op_t op, bytes_t key, value_t value, uint64_t id)
 {
     //  A queue's schedule is copied as a separate key, so replacing the queue must leave it alone.
-    static const options_t queue = { .given = OPT_queue }, plain = { .given = OPT_plain };
+    option_set_t own = op != OP_UPDATE ? OPT_plain : self->is_queue ? OPT_queue : 0;
+    const options_t options = { .given = self->options | own };
     wire_request (&self->records, id, op, bytes_str (self->map), &key, &value,
-                  op != OP_UPDATE  ? &plain
-                  : self->is_queue ? &queue
-                                   : nullptr);
+                  options.given ? &options : nullptr);
     self->record_count++;
 }
 
@@ -284,12 +283,9 @@ s_add_commands (collections_writer_t *self, const copy_entry_t *entry)
                       ID_OPTIONAL);
 }
 
-int
-collections_queue (collections_writer_t *self, zgrid_pipeline_t *pipeline, const char *map,
-                   const copy_entry_t *entry)
+void
+collections_encode (collections_writer_t *self, const char *map, const copy_entry_t *entry)
 {
-    zgrid_bytes_t key = s_public (entry->key), value;
-    collections_abandon (self);
     snprintf (self->map, sizeof self->map, "%s", map);
     self->is_queue = entry->is_queue;
     if (!entry->if_version)
@@ -300,6 +296,15 @@ collections_queue (collections_writer_t *self, zgrid_pipeline_t *pipeline, const
         s_add_elements (self, entry->type, entry->key, entry->value, false);
     if (entry->expires_at || !self->uses_default_ttl)
         s_add_expiry (self, entry->key, entry->expires_at, ID_OPTIONAL);
+}
+
+int
+collections_queue (collections_writer_t *self, zgrid_pipeline_t *pipeline, const char *map,
+                   const copy_entry_t *entry)
+{
+    zgrid_bytes_t key = s_public (entry->key), value;
+    collections_abandon (self);
+    collections_encode (self, map, entry);
     return s_end_request (self, entry, &value)
                ? zgrid_pipeline_call (pipeline, "EXEC", map, &key, &value, NULL)
                : -1;

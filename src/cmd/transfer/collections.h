@@ -25,6 +25,7 @@ typedef struct {
     uint64_t version;      // Of the collection that was stored last, or 0 if it has no elements
     buf_t records, words, request;
     uint32_t record_count;
+    option_set_t options; // Flags that every record gets
     bool is_queue; // The list that is being written is a native queue
     //  The collection that is being built
     char map[WIRE_MAP_NAME_MAX + 1];
@@ -35,6 +36,10 @@ typedef struct {
 //  Returns true if the entry is a change or a whole collection that collections_queue accepts.
 bool
     collections_is_small (const collections_writer_t *self, const copy_entry_t *entry);
+
+//  Appends the records that store such an entry to `records`, for a caller that builds its own transaction.
+void
+collections_encode (collections_writer_t *self, const char *map, const copy_entry_t *entry);
 
 //  Adds a request that stores a small collection. Returns its index, or -1 if out of memory.
 int

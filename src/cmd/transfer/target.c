@@ -20,12 +20,15 @@ s_public (bytes_t bytes)
 bool
 target_fail (copy_target_t *self, int status, const char *map, const char *detail)
 {
+    char reason[512]; // The next request may overwrite the detail
+    snprintf (reason, sizeof reason, "%s", detail && *detail ? detail : zgrid_status_text (status));
+    if (status == ZGRID_DENIED && removal_is_mirrored (self->client, map)) // The server says what to do
+        return copy_fail (self->error, status, "map %s in the target: %s", map, reason);
     const char *advice = status == ZGRID_DENIED   ? "grant this user the missing permission"
                          : status == ZGRID_NOMEM  ? "raise the target's memory limits, or add members"
                          : status == ZGRID_TOOBIG ? "raise that limit in the target"
                                                   : "check the target with `zgrid status`";
-    return copy_fail (self->error, status, "map %s in the target: %s; %s", map,
-                      detail && *detail ? detail : zgrid_status_text (status), advice);
+    return copy_fail (self->error, status, "map %s in the target: %s; %s", map, reason, advice);
 }
 
 static bool
@@ -66,6 +69,8 @@ target_read_limits (copy_target_t *self)
     self->key_max = (uint64_t) cluster_number (hello, "key_max");
     self->value_max = (uint64_t) cluster_number (hello, "value_max");
     self->collections.value_max = self->value_max;
+    self->partitions = (uint32_t) cluster_number (hello, "partitions");
+    self->level = (unsigned) cluster_number (hello, "level");
     return (self->key_max && self->value_max)
            || copy_fail (error, ZGRID_WRONGTYPE,
                          "the target's reply to HELLO does not state its size limits");

@@ -39,6 +39,8 @@ typedef struct {
     hash_secret_t secret;
     char gateway_map[TARGET_MAP_MAX]; // The map of Redis database 0
     uint64_t key_max, value_max;
+    uint32_t partitions;
+    unsigned level;      // The cluster's format level
     bool changed;        // Something may have been written
     uint64_t deleted;    // Keys that existed and were deleted
     uint64_t unkept;     // Kept entries that TARGET_MERGE has removed to store an entry

@@ -14,7 +14,8 @@
 
 //  Every operation accepts these.
 #define OPT_COMMON                                                                                           \
-    (OPT_INTERNAL | OPT_session | OPT_ack | OPT_deadline | OPT_sent | OPT_attach | OPT_must | OPT_announce)
+    (OPT_INTERNAL | OPT_session | OPT_ack | OPT_deadline | OPT_sent | OPT_attach | OPT_must | OPT_announce   \
+     | OPT_mirror)
 
 typedef struct {
     option_set_t honored; // Besides OPT_COMMON

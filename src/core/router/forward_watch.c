@@ -35,7 +35,7 @@ struct watcher {
     uint64_t id, since, until, deadline;
     uint64_t confirm_by; // The request fails unless all primaries have answered by then; UINT64_MAX: no limit
     buf_t ignored;       // meta.ignored
-    bool wants_checkpoints;
+    bool wants_checkpoints, wants_transactions;
     bool is_listed;               // In watchers_t.waiting
     size_t base_size, marks_size; // The two parts of the cursor that the client has built so far
 };
@@ -284,6 +284,7 @@ typedef struct {
     bool is_incomplete, completes, more, is_reachable;
     uint32_t ends_count;
     buf_t ends;
+    buf_t transactions; // One for each change, if the client wants them
 } s_report_t;
 
 static bool
@@ -321,8 +322,11 @@ s_take_commits (forward_t *self, watcher_t *watcher, uint64_t now, buf_t *out, s
                 || out->size + part->items.size > WATCH_REPLY_BYTES))
             return;
         watch_item_t item;
-        for (bytes_t rest = part->items; watch_item_next (&rest, &item); report->count++)
+        for (bytes_t rest = part->items; watch_item_next (&rest, &item); report->count++) {
             s_write_change (self, watcher, &item, now - part->received_at, out);
+            if (watcher->wants_transactions)
+                wire_add_uint (&report->transactions, item.transaction & INT64_MAX);
+        }
         bool ends = part->ends;
         commit_gate_pop (gate);
         if (!ends)
@@ -366,7 +370,8 @@ s_add_flag (buf_t *out, const char *name, bool value)
 static void
 s_write_report (const watcher_t *watcher, const s_report_t *report, buf_t *out)
 {
-    wire_add_map (out, 2u + report->completes + report->is_reachable + (watcher->commits.gate != NULL));
+    wire_add_map (out, 2u + report->completes + report->is_reachable + (watcher->commits.gate != NULL)
+                           + (report->transactions.size > 0));
     s_add_flag (out, "snapshot", report->is_incomplete);
     s_add_flag (out, "more", report->more);
     if (report->completes)
@@ -377,6 +382,11 @@ s_write_report (const watcher_t *watcher, const s_report_t *report, buf_t *out)
         wire_add_text (out, "ends");
         wire_add_array (out, report->ends_count);
         buf_add (out, report->ends.data, report->ends.size);
+    }
+    if (report->transactions.size) {
+        wire_add_text (out, "transactions");
+        wire_add_array (out, report->count);
+        buf_add (out, report->transactions.data, report->transactions.size);
     }
 }
 
@@ -395,7 +405,8 @@ s_position (const watcher_t *watcher)
     const watch_source_t *source = &watcher->source;
     const commit_gate_t *gate = watcher->commits.gate;
     if (!watch_source_has_company (source) || !source->has_changes || source->reader.cursor
-        || s_is_immediate (watcher) || watcher->omits_keys || (gate && !commit_gate_is_idle (gate)))
+        || s_is_immediate (watcher) || watcher->omits_keys || watcher->wants_transactions
+        || (gate && !commit_gate_is_idle (gate)))
         return (s_position_t) { .feed = NULL };
     bool has_checkpoints = watcher->wants_checkpoints && !gate;
     return (s_position_t) { .feed = source->feed,
@@ -493,8 +504,9 @@ s_reply (forward_t *self, watcher_t *watcher, const s_position_t *from, s_reply_
     s_keep_text (self, watcher);
     watch_source_end_reply (source);
     s_write_report (watcher, &report, reply->rest);
-    reply->rest->failed |= report.ends.failed;
+    reply->rest->failed |= report.ends.failed || report.transactions.failed;
     buf_clear (&report.ends);
+    buf_clear (&report.transactions);
     reply->count = report.count;
     reply->more = report.more;
     reply->next = source->next;
@@ -919,6 +931,7 @@ forward_watch_request (forward_t *self, group_t *group, const request_t *request
     watcher->deadline = watcher->until + record_timeout (self, group, options);
     reader->has_progress = false;
     watcher->wants_checkpoints = options->given & OPT_checkpoints;
+    watcher->wants_transactions = options->given & OPT_transactions;
     bytes_t sent = request->value.kind == VALUE_BYTES ? request->value.bytes : bytes_of (NULL, 0);
     watcher->base_size = watch_cursor_base_size (sent);
     watcher->marks_size = sent.size - watcher->base_size;

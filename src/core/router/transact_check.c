@@ -124,6 +124,17 @@ static const struct {
     [OP_CLAIM] = { S_NUMBER | S_NIL, OPT_px | OPT_release, "an age, and only the options px and release" },
 };
 
+//  A mirror repeats writes that its source has made predictable, and the trial of each part checks the rest.
+static bool
+s_is_from_mirror (const request_t *record)
+{
+    options_t options;
+    const char *why;
+    return op_has_trait (record->op, TRAIT_ENTRY) && !op_has_trait (record->op, TRAIT_COPIES)
+           && op_info (record->op)->writes && record->has_key
+           && options_decode (record->options, &options, &why) && options.given & OPT_mirror;
+}
+
 static bool
 s_check_record (transact_check_t *check, const request_t *record)
 {
@@ -136,6 +147,8 @@ s_check_record (transact_check_t *check, const request_t *record)
     check->writes = check->writes || info->writes;
     check->claims += record->op == OP_CLAIM;
     check->has_acks = check->has_acks || record->op == OP_ACK;
+    if (!check->reads && s_is_from_mirror (record))
+        return s_check_key (check, record->map, record->key);
     if (!s_forms[record->op].usage || (check->reads && check->writes))
         return s_fail (check, ZGRID_MALFORMED,
                        "a transaction must contain either only PUT, DEL, increments, UPDATE and ACK, "

@@ -18,6 +18,7 @@
 #include "storage/operations/in_place.h"
 #include "storage/operations/operations.h"
 #include "storage/gate/gate.h"
+#include "storage/gate/mirrored_maps.h"
 #include "monitoring/statistics/stats.h"
 #include "storage/commit/intents.h"
 #include "protocol/op_options.h"
@@ -269,6 +270,8 @@ s_perform (op_context_t *call, s_item_t *item)
         call_refuse (call, ZGRID_DENIED, MAP_PROTECTED_ERROR);
         return;
     }
+    if (!mirrored_maps_admit (call, &item->request, call->options.given & OPT_mirror))
+        return;
     if (self->ap && !op_has_trait (item->request.op, TRAIT_ARCHIVE) && item->request.op != OP_POLL
         && item->request.op != OP_BYE && ap_try_execute (self->ap, self->cluster.view, call))
         return;

@@ -1,6 +1,7 @@
 //  check_mirror_plan: commands are repeated only on the version that they started from.
 //  SPDX-License-Identifier: MPL-2.0
 #include "cmd/transfer/copy/mirror_plan.h"
+#include "cmd/transfer/copy/mirror_step.h"
 #include "lib/test.h"
 #include "protocol/wire.h"
 
@@ -81,13 +82,31 @@ TEST (a_copy_is_forgotten_after_a_failed_write)
     mirror_plan_clear (&plan);
 }
 
-TEST (more_commands_than_fit_into_one_request_need_a_read)
+TEST (changes_after_a_read_are_chained_to_it)
 {
-    mirror_plan_t plan = s_plan ();
-    copy_entry_t entry;
-    for (unsigned count = 1; count <= 1001; count++) {
-        s_push (&plan, count == 1 ? 10 : 11, 11);
-        ck_assert (plan.is_full == (count >= 500) && mirror_plan_get (&plan, 0, &entry) == (count <= 1000));
-    }
+    mirror_plan_t plan = { &s_secret, .bytes_max = 1 << 20 };
+    copy_entry_t entry = { .key = bytes_str ("key"), .present = true, .type = COPY_LIST, .version = 20 };
+    ck_assert (mirror_plan_add_read (&plan, &entry));
+    s_add (&plan, ZGRID_CHANGE_COLLECTION, 15, TEXT ("list"));
+    s_push (&plan, 15, 20);
+    ck_assert (mirror_plan_get (&plan, 0, &entry) && entry.if_version == MIRROR_CHAINED
+               && entry.commands == 0);
+    s_push (&plan, 20, 21);
+    ck_assert (mirror_plan_get (&plan, 0, &entry) && entry.if_version == MIRROR_CHAINED
+               && entry.commands == 1);
+    s_add (&plan, ZGRID_CHANGE_COLLECTION, 22, TEXT ("list"));
+    ck_assert (!mirror_plan_get (&plan, 0, &entry));
+    mirror_plan_clear (&plan);
+}
+
+TEST (a_key_that_a_read_has_not_found_is_deleted)
+{
+    mirror_plan_t plan = { &s_secret, .bytes_max = 1 << 20 };
+    copy_entry_t entry = { .key = bytes_str ("key"), .version = 15 };
+    ck_assert (mirror_plan_add_read (&plan, &entry));
+    s_add (&plan, ZGRID_CHANGE_COLLECTION, 15, TEXT ("list"));
+    ck_assert (mirror_plan_get (&plan, 0, &entry) && !entry.present);
+    s_push (&plan, 15, 16);
+    ck_assert (!mirror_plan_get (&plan, 0, &entry));
     mirror_plan_clear (&plan);
 }

@@ -4,9 +4,9 @@
 
 #include "base/mem.h"
 #include "copy_elements.h"
+#include "mirror_step.h"
 #include "protocol/wire.h"
 
-#define COMMANDS_MAX 1000 // An EXEC has at most 1,024 records
 #define COPY_SETS 16384
 #define COPY_WAYS 8
 
@@ -19,6 +19,7 @@ typedef struct mirror_copy {
 struct mirror_key {
     copy_entry_t entry;
     bool must_be_read;
+    uint64_t read_version; // A read has covered the changes up to this one
     buf_t commands;
 };
 
@@ -122,13 +123,25 @@ s_add_note (mirror_plan_t *self, mirror_key_t *key, const s_note_t *note)
     entry->present = true;
     entry->type = note->type;
     entry->is_queue = note->is_queue;
-    key->must_be_read |= entry->commands + note->count > COMMANDS_MAX
-                         || key->commands.size + note->commands.size > self->bytes_max;
+    key->must_be_read |= note->commands.size > self->bytes_max;
     if (key->must_be_read)
         return;
     buf_add (&key->commands, note->commands.data, note->commands.size);
     entry->commands += note->count;
-    self->is_full |= entry->commands >= COMMANDS_MAX / 2 || key->commands.size >= self->bytes_max / 4;
+}
+
+bool
+mirror_plan_add_read (mirror_plan_t *self, const copy_entry_t *state)
+{
+    self->index.secret = self->secret;
+    const mirror_copy_t copy = { .source_version = state->version,
+                                 .target_version = state->present ? MIRROR_CHAINED : 0 };
+    mirror_key_t *key = s_add_key (self, state->key, &copy);
+    if (key) {
+        key->entry.type = state->present ? state->type : COPY_STRING;
+        key->read_version = state->version;
+    }
+    return key;
 }
 
 bool
@@ -142,7 +155,8 @@ mirror_plan_add (mirror_plan_t *self, const zgrid_change_t *change, uint64_t now
     s_note_t note;
     //  A collection that was read from the source can be ahead of the watch.
     if (copy_key_is_temporary (name)
-        || (position == KEY_INDEX_NONE && change->version <= copy.source_version))
+        || change->version
+               <= (position == KEY_INDEX_NONE ? copy.source_version : self->keys[position].read_version))
         return true;
     mirror_key_t *key = position == KEY_INDEX_NONE ? s_add_key (self, name, &copy) : &self->keys[position];
     if (!key)
@@ -174,7 +188,6 @@ mirror_plan_reset (mirror_plan_t *self)
     while (self->count)
         buf_clear (&self->keys[--self->count].commands);
     key_index_reset (&self->index);
-    self->is_full = false;
 }
 
 void

@@ -14,13 +14,18 @@ typedef struct mirror_key mirror_key_t;
 //  Set the first two fields, and initialize the rest with zeros.
 typedef struct {
     const hash_secret_t *secret;
-    uint64_t bytes_max; // Of the commands for one key, which one request has to hold
-    bool is_full;       // It should be carried out before a change with another version is added
+    uint64_t bytes_max; // Of the commands of one change, which one request has to hold
     mirror_key_t *keys;
     uint32_t count, room;
     key_index_t index;
     struct mirror_copy *copies; // What the target is known to have
 } mirror_plan_t;
+
+//  Begins a key with the state in which it was read, before any of its changes is added. If a later entry for
+//  it has MIRROR_CHAINED as its `if_version`, that state has to be written first. Returns false if out of
+//  memory.
+[[nodiscard]] bool
+mirror_plan_add_read (mirror_plan_t *self, const copy_entry_t *state);
 
 //  Adds any change but that of a lease. Its key and value must stay valid until the plan is reset. Returns
 //  false if out of memory.

@@ -1,10 +1,9 @@
 //  mirror: keeps the maps of a second cluster up to date. This file chooses the maps and reports on
-//  them; mirror_map.c copies each one.
+//  them; mirror_session.c copies them.
 //  SPDX-License-Identifier: MPL-2.0
 #include <inttypes.h>
 #include <poll.h>
 #include <stdatomic.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include "base/text/endpoint.h"
@@ -19,12 +18,13 @@
 #include "metrics_server.h"
 #include "mirror_finish.h"
 #include "mirror_jobs.h"
-#include "mirror_map.h"
+#include "mirror_session.h"
+#include "mirror_state.h"
 #include "cmd/transfer/target.h"
 
-#define MAPS_MAX 1024 // The default of limits.maps
-#define TICK_MS 100
+#define TICK_MS 50
 #define DISCOVERY_INTERVAL 1.0 // Seconds
+#define DISCOVERY_PAUSE 0.2    // The same while changes are waiting
 #define FINISH_WAIT_MS 3600000 // Unless --wait says otherwise
 #define WAITING_INTERVAL 10.0  // Seconds between the lines that say what --finish is waiting for
 #define LOG_INTERVAL 60.0      // Between progress lines that do not go to a terminal
@@ -41,10 +41,10 @@ typedef struct {
     copy_error_t error;
     bool all_maps;
     json_t *seen; // An object whose keys are the maps that have been considered
-    mirror_map_t *maps[MAPS_MAX];
+    mirror_session_t *session;
     atomic_size_t count; // The metrics server reads it
-    size_t started;
-    const char *names[MAPS_MAX];
+    bool has_started;
+    const char *names[MIRROR_MAPS_MAX];
     bool has_ap_maps, lacks_data;
     zgrid_client_t *target_client;
     copy_target_t target;
@@ -68,14 +68,13 @@ s_add_map (mirror_t *self, const char *name)
     if (!*name || strlen (name) >= TARGET_MAP_MAX || strcmp (name, MIRROR_STATE_MAP) == 0)
         return copy_fail (&self->error, ZGRID_MALFORMED,
                           "a map name must have 1 to 255 bytes, and cannot be " MIRROR_STATE_MAP);
-    if (self->count == MAPS_MAX)
+    if (self->count == MIRROR_MAPS_MAX)
         return copy_fail (&self->error, ZGRID_TOOBIG,
-                          "one mirror can follow at most %d maps; divide them among several mirrors",
-                          MAPS_MAX);
-    self->maps[self->count] = mirror_map_new (&self->config, name);
-    if (!self->maps[self->count])
+                          "one mirror can follow at most %zu maps; divide them among several mirrors",
+                          MIRROR_MAPS_MAX);
+    if (!mirror_session_add (self->session, name))
         return copy_out_of_memory (&self->error);
-    self->names[self->count] = mirror_map_status (self->maps[self->count]).map;
+    self->names[self->count] = mirror_session_status (self->session, self->count).map;
     self->count++;
     return true;
 }
@@ -128,10 +127,11 @@ s_add_maps_with_cursors (void *arg, const copy_batch_t *cursors)
         buf_reset (&cursor);
         buf_add (&cursor, entry.value.data, entry.value.size);
         buf_add (&cursor, "", 1);
-        zgrid_watch_options_t options = ZGRID_WATCH_OPTIONS_INIT;
-        options.cursor = (const char *) cursor.data;
-        int status = cursor.failed ? ZGRID_NOMEM
-                                   : zgrid_watch_new (&watch, self->tool->client, name, &options);
+        zgrid_watch_options_t options = mirror_watch_options (cursor.failed ? ""
+                                                                            : (const char *) cursor.data);
+        int status = cursor.failed     ? ZGRID_NOMEM
+                     : !options.cursor ? ZGRID_MALFORMED // It does not say which source it belongs to
+                                       : zgrid_watch_new (&watch, self->tool->client, name, &options);
         if (status == ZGRID_OK)
             zgrid_watch_destroy (&watch);
         //  Other sources may be mirrored into the same target
@@ -150,7 +150,6 @@ static bool
 s_choose_maps (mirror_t *self, copy_target_t *target)
 {
     const tool_t *tool = self->tool;
-    self->all_maps = tool->operand_count == 1 && !tool->map_explicit;
     if (self->all_maps)
         return s_discover_maps (self, true)
                && target_scan (target, MIRROR_STATE_MAP, true, s_add_maps_with_cursors, self);
@@ -169,10 +168,10 @@ static void
 s_write_metrics (void *arg, buf_t *out)
 {
     mirror_t *self = arg;
-    mirror_status_t maps[MAPS_MAX];
+    mirror_status_t maps[MIRROR_MAPS_MAX];
     size_t count = self->count;
     for (size_t at = 0; at < count; at++)
-        maps[at] = mirror_map_status (self->maps[at]);
+        maps[at] = mirror_session_status (self->session, at);
     mirror_status_write_metrics (maps, count, clocks_ms (CLOCK_MONOTONIC), out);
 }
 
@@ -184,7 +183,7 @@ s_show_progress (mirror_t *self, const char **shown, double *shown_at)
     bool terminal = !self->tool->json && isatty (STDERR_FILENO), copying = false;
     size_t count = self->count;
     for (size_t at = 0; at < count; at++) {
-        mirror_status_t status = mirror_map_status (self->maps[at]);
+        mirror_status_t status = mirror_session_status (self->session, at);
         uint64_t own_lag = mirror_status_lag (&status, now);
         lag = own_lag > lag ? own_lag : lag;
         changes += status.changes;
@@ -250,20 +249,21 @@ s_configure (mirror_t *self)
         return copy_fail (&self->error, ZGRID_MALFORMED, "invalid target: %s", invalid);
     zgrid_client_options_t options = ZGRID_CLIENT_OPTIONS_INIT;
     options.timeout_ms = tool->timeout_ms;
-    self->config = (mirror_config_t) { tool, options, options, s_options.finish, s_options.replace };
+    self->all_maps = tool->operand_count == 1 && !tool->map_explicit;
+    self->config = (mirror_config_t) { tool,
+                                       options,
+                                       options,
+                                       s_options.finish,
+                                       s_options.replace,
+                                       .discovers = self->all_maps && !s_options.finish };
     self->config.source.endpoints = server_is_in_key_file (tool->endpoint) ? NULL
                                                                            : server_address (tool->endpoint);
     self->config.source.cluster = server_cluster ();
     self->config.source.key = server_key (NULL);
     self->config.target.endpoints = tool->operands[0];
-    //  Each map has its own connections to the members of both clusters
-    struct rlimit files;
-    if (getrlimit (RLIMIT_NOFILE, &files) == 0) {
-        files.rlim_cur = files.rlim_max;
-        setrlimit (RLIMIT_NOFILE, &files);
-    }
     self->seen = json_object ();
-    return self->seen || copy_out_of_memory (&self->error);
+    self->session = mirror_session_new (&self->config);
+    return (self->seen && self->session) || copy_out_of_memory (&self->error);
 }
 
 //  Checks everything that can be checked before the first write.
@@ -280,37 +280,20 @@ s_prepare (mirror_t *self)
                                   "the source and the target are the same cluster; name the source with "
                                   "--server, and the target after `mirror`"))
                 && s_choose_maps (self, &self->target);
-    bool removes_most = false;
-    for (size_t at = 0; good && at < self->count; at++) {
-        good = mirror_map_check (self->maps[at], &self->error);
-        removes_most |= mirror_map_removes_most (self->maps[at]);
-    }
-    return good && (!removes_most || removal_count_down (s_options.yes, NULL, NULL));
+    bool removes_most;
+    return good && mirror_session_check (self->session, &removes_most, &self->error)
+           && (!removes_most || removal_count_down (s_options.yes, NULL, NULL));
 }
 
-//  Starts the threads of new maps, waits a moment, and returns false if a thread has failed.
+//  Waits a moment, and returns false if the thread has failed.
 static bool
 s_tick (mirror_t *self)
 {
-    for (; self->started < self->count; self->started++)
-        if (!mirror_map_start (self->maps[self->started], &self->error))
-            return false;
     poll (NULL, 0, TICK_MS);
-    for (size_t at = 0; at < self->count; at++)
-        if (mirror_map_failure (self->maps[at])) {
-            self->error = *mirror_map_failure (self->maps[at]);
-            return false;
-        }
-    return true;
-}
-
-static bool
-s_has_target_taken_over (const mirror_t *self)
-{
-    for (size_t at = 0; at < self->count; at++)
-        if (!mirror_map_is_finished (self->maps[at]))
-            return false;
-    return self->count > 0;
+    const copy_error_t *failure = mirror_session_failure (self->session);
+    if (failure)
+        self->error = *failure;
+    return !failure;
 }
 
 static bool
@@ -318,19 +301,22 @@ s_supervise (mirror_t *self)
 {
     const char *shown = "";
     double shown_at = progress_now (), discovered_at = shown_at;
-    while (!tool_stop_requested () && !s_has_target_taken_over (self)) {
+    while (!tool_stop_requested () && !mirror_session_is_finished (self->session)) {
         if (!s_tick (self))
             return false;
         s_show_progress (self, &shown, &shown_at);
-        if (self->all_maps && progress_now () - discovered_at >= DISCOVERY_INTERVAL) {
+        uint64_t wanted = mirror_session_wanted_discovery (self->session);
+        if (self->all_maps
+            && progress_now () - discovered_at >= (wanted ? DISCOVERY_PAUSE : DISCOVERY_INTERVAL)) {
             if (!s_discover_maps (self, false))
                 return false;
+            mirror_session_end_discovery (self->session, wanted);
             discovered_at = progress_now ();
         }
     }
-    if (!self->tool->json && self->started && isatty (STDERR_FILENO))
+    if (!self->tool->json && isatty (STDERR_FILENO))
         fputc ('\n', stderr);
-    if (!self->tool->json && s_has_target_taken_over (self))
+    if (!self->tool->json && mirror_session_is_finished (self->session))
         fputs ("zgrid: the target has taken over, so mirroring has ended\n", stderr);
     return true;
 }
@@ -366,24 +352,18 @@ s_wait_until_complete (mirror_t *self)
     }
 }
 
-static void
-s_stop_threads (mirror_t *self)
-{
-    for (size_t at = 0; at < self->count; at++)
-        mirror_map_stop (self->maps[at]);
-}
-
 static bool
 s_finish (mirror_t *self)
 {
     if (!s_wait_until_complete (self))
         return false;
-    s_stop_threads (self);
+    mirror_session_stop (self->session);
     if (self->has_ap_maps)
         tool_warn (self->tool,
                    "the AP maps are missing from the target; copy them with `zgrid dump` and `zgrid load`");
     self->lacks_data = self->has_ap_maps;
-    return mirror_take_over (self->tool, &self->target, self->names, self->count, true, &self->lacks_data);
+    return mirror_take_over (self->tool, &self->target, self->names, self->count, MIRROR_VERIFIED,
+                             &self->lacks_data);
 }
 
 COMMAND (mirror, HELP_MAPS + 7, 1, -1,
@@ -407,15 +387,14 @@ COMMAND (mirror, HELP_MAPS + 7, 1, -1,
     }
     if (good)
         tool_catch_stop_signals ();
-    good = good && (s_options.finish ? s_finish (&self) : s_supervise (&self));
+    self.has_started = good && mirror_session_start (self.session, &self.error);
+    good = self.has_started && (s_options.finish ? s_finish (&self) : s_supervise (&self));
     metrics_server_destroy (&metrics);
-    s_stop_threads (&self);
-    for (size_t at = 0; at < self.count; at++)
-        mirror_map_destroy (&self.maps[at]);
+    mirror_session_destroy (&self.session);
     target_close (&self.target);
     zgrid_client_destroy (&self.target_client);
     json_decref (self.seen);
-    if (!good && !s_options.finish && self.started && !tool->json && isatty (STDERR_FILENO))
+    if (!good && !s_options.finish && self.has_started && !tool->json && isatty (STDERR_FILENO))
         fputc ('\n', stderr);
     if (!good)
         return s_options.finish ? mirror_report_failure (tool, &self.error)

@@ -8,15 +8,20 @@
 
 #include "base/mem.h"
 #include "cmd/zgrid/command_line/commands.h"
+#include "cmd/zgrid/command_line/removal.h"
+#include "cmd/zgrid/queries/cluster.h"
 #include "host/clocks.h"
 #include "data/watches/watch_cursor.h"
 #include "mirror_jobs.h"
 #include "mirror_leases.h"
-#include "mirror_map.h"
+#include "mirror_commit.h"
+#include "mirror_state.h"
+#include "protocol/feature.h"
 
 #define QUIET_MS 1000
 #define REPLY_WAIT_MS 5000
 #define LOCK_MS 30000
+#define MARK_ATTEMPTS 100 // A running mirror keeps changing the cursors
 
 typedef enum { MARK_VERIFIED, MARK_PROMOTED, MARK_INCOMPLETE } s_mark_t;
 
@@ -25,13 +30,6 @@ static const char *const s_marks[] = {
     [MARK_PROMOTED] = MIRROR_FINISHED " by promote",
     [MARK_INCOMPLETE] = MIRROR_FINISHED " by promote during the first copy",
 };
-
-static bool
-s_check_state (copy_target_t *target, int status)
-{
-    return status == ZGRID_OK
-           || target_fail (target, status, MIRROR_STATE_MAP, zgrid_client_error (target->client));
-}
 
 //  ------------------------------------------------------------------------------------------------
 //  Finding out whether the target has everything
@@ -57,13 +55,12 @@ s_open_probe (s_probe_t *self, zgrid_client_t *source, copy_target_t *target, co
     bytes_t text = bytes_of (entry.value.data, entry.value.size);
     self->is_finished = bytes_strip_prefix (&text, s_marks[MARK_VERIFIED]);
     self->was_promoted = !self->is_finished && mirror_is_finished_mark (entry.value);
+    if (self->was_promoted || bytes_strip_prefix (&text, MIRROR_COPYING))
+        return;
     char *cursor = strndup ((const char *) text.data, text.size);
-    zgrid_watch_options_t options = ZGRID_WATCH_OPTIONS_INIT;
-    options.cursor = cursor;
+    zgrid_watch_options_t options = mirror_watch_options (cursor ? cursor : "");
     options.heartbeat_ms = QUIET_MS / 4;
-    options.batch = COPY_BATCH_ENTRIES;
-    options.elements = true;
-    if (cursor && !self->was_promoted)
+    if (options.cursor)
         self->watch = zgrid_watch_start (source, map, &options);
     free (cursor);
 }
@@ -222,36 +219,69 @@ s_is_past_snapshot (bytes_t text)
     return is_past;
 }
 
-//  Replaces a map's cursor by a mark, unless that has been done.
+//  Finds a map's mark, and adds it to the transaction unless it is there already.
 static bool
-s_mark (copy_target_t *target, const char *map, bool is_verified, s_mark_t *kind)
+s_add_mark (mirror_transaction_t *transaction, copy_target_t *target, const char *map,
+            const zgrid_entry_t *saved, mirror_demand_t demand, s_mark_t *kind)
 {
-    zgrid_entry_t entry = { .status = ZGRID_OK };
-    int status = zgrid_client_get (target->client, MIRROR_STATE_MAP, zgrid_str (map), NULL, &entry);
-    if (status != ZGRID_NOTFOUND && !s_check_state (target, status))
-        return false;
-    bytes_t text = bytes_of (entry.value.data, entry.value.size);
-    if (mirror_is_finished_mark (entry.value)) {
+    bool exists = saved->status == ZGRID_OK;
+    if (!exists && saved->status != ZGRID_NOTFOUND)
+        return target_fail (target, saved->status, MIRROR_STATE_MAP, saved->error);
+    bytes_t text = exists ? bytes_of (saved->value.data, saved->value.size) : bytes_str ("");
+    if (exists && mirror_is_finished_mark (saved->value)) {
         *kind = bytes_is (text, s_marks[MARK_INCOMPLETE]) ? MARK_INCOMPLETE
                 : bytes_is (text, s_marks[MARK_PROMOTED]) ? MARK_PROMOTED
                                                           : MARK_VERIFIED;
         return true;
     }
-    *kind = is_verified ? MARK_VERIFIED : s_is_past_snapshot (text) ? MARK_PROMOTED : MARK_INCOMPLETE;
+    *kind = !s_is_past_snapshot (text)  ? MARK_INCOMPLETE
+            : demand == MIRROR_VERIFIED ? MARK_VERIFIED
+                                        : MARK_PROMOTED;
+    if (*kind == MARK_INCOMPLETE && demand != MIRROR_AS_IT_IS)
+        return copy_fail (
+            target->error, ZGRID_MISMATCH,
+            "nothing has taken over, because the copy of map %s is not complete; let the mirror finish "
+            "it, or use it without the missing keys with `zgrid promote --accept-data-loss`",
+            map);
     buf_t mark = BUF_INIT;
     buf_add_text (&mark, s_marks[*kind]);
-    buf_add (&mark, text.data, is_verified ? text.size : 0);
-    bool good = (!mark.failed || copy_out_of_memory (target->error))
-                && s_check_state (target,
-                                  zgrid_client_put (target->client, MIRROR_STATE_MAP, zgrid_str (map),
-                                                    (zgrid_bytes_t) { mark.data, mark.size }, NULL, NULL));
+    buf_add (&mark, text.data, *kind == MARK_VERIFIED ? text.size : 0);
+    text = buf_bytes (&mark);
+    mirror_transaction_require (transaction, MIRROR_STATE_MAP, bytes_str (map), exists ? saved->version : 0);
+    mirror_transaction_write (transaction, MIRROR_STATE_MAP, bytes_str (map), &text, nullptr);
+    transaction->records.failed |= mark.failed;
     buf_clear (&mark);
-    return good;
+    return true;
 }
 
-//  A mirror releases the lock when it sees the mark, so nothing is written to the map afterward.
+//  Replaces all cursors by marks at once. Otherwise a mirror could write a transaction to only the later
+//  maps.
 static bool
-s_return_jobs (const tool_t *tool, copy_target_t *target, const char *map, mirror_jobs_result_t *result)
+s_mark (copy_target_t *target, const char *const *maps, size_t count, mirror_demand_t demand, s_mark_t *kinds)
+{
+    int status = ZGRID_MISMATCH;
+    bool good = true;
+    for (unsigned attempt = 0; good && status == ZGRID_MISMATCH && attempt < MARK_ATTEMPTS; attempt++) {
+        mirror_transaction_t transaction = { .record_count = 0 };
+        zgrid_pipeline_reset (target->pipeline);
+        for (size_t at = 0; good && at < count; at++)
+            good = zgrid_pipeline_get (target->pipeline, MIRROR_STATE_MAP, zgrid_str (maps[at]), nullptr) >= 0
+                   || copy_out_of_memory (target->error);
+        target_execute (target);
+        for (size_t at = 0; good && at < count; at++)
+            good = s_add_mark (&transaction, target, maps[at], zgrid_pipeline_entry (target->pipeline, at),
+                               demand, &kinds[at]);
+        status = good && transaction.record_count ? mirror_transaction_commit (&transaction, target->client)
+                                                  : ZGRID_OK;
+        mirror_transaction_clear (&transaction);
+    }
+    return good && mirror_state_check (target, status);
+}
+
+//  A mirror releases the lock when it sees the mark, so it writes nothing to the map afterward.
+static bool
+s_complete (const tool_t *tool, copy_target_t *target, const char *map, s_mark_t mark,
+            mirror_jobs_result_t *result)
 {
     uint64_t token;
     zgrid_bytes_t name = zgrid_str (map);
@@ -262,32 +292,38 @@ s_return_jobs (const tool_t *tool, copy_target_t *target, const char *map, mirro
                    LOCK_MS / 1000);
         status = zgrid_client_lock (target->client, MIRROR_STATE_MAP, name, LOCK_MS, LOCK_MS, &token);
     }
-    if (!s_check_state (target, status))
+    if (!mirror_state_check (target, status))
         return false;
-    bool good = mirror_jobs_return (target, map, result);
+    zgrid_client_act_as_mirror (target->client, removal_is_mirrored (target->client, map));
+    bool good = (mark == MARK_INCOMPLETE ? mirror_commit_discard (target, map)
+                                         : mirror_commit_recover (target, &(mirror_part_t) { .map = map }))
+                && mirror_jobs_return (target, map, result);
+    zgrid_client_act_as_mirror (target->client, false);
     (void) zgrid_client_unlock (target->client, MIRROR_STATE_MAP, name, token); // Or it expires
     return good;
 }
 
 bool
 mirror_take_over (const tool_t *tool, copy_target_t *target, const char *const *maps, size_t count,
-                  bool is_verified, bool *lacks_data)
+                  mirror_demand_t demand, bool *lacks_data)
 {
     mirror_jobs_result_t result = { 0 };
+    s_mark_t *marks = calloc (count + 1, sizeof *marks);
     bool lacks_leases = false;
-    for (size_t at = 0; at < count; at++) {
-        s_mark_t mark;
-        if (!s_mark (target, maps[at], is_verified, &mark))
-            return false;
-        lacks_leases |= mark == MARK_PROMOTED && !mirror_jobs_are_reported (target, maps[at]);
-        if (mark == MARK_INCOMPLETE)
+    bool good = (marks || copy_out_of_memory (target->error)) && s_mark (target, maps, count, demand, marks);
+    for (size_t at = 0; good && at < count; at++) {
+        lacks_leases |= marks[at] == MARK_PROMOTED && !mirror_jobs_are_reported (target, maps[at]);
+        if (marks[at] == MARK_INCOMPLETE)
             tool_warn (tool, "map %s lacks keys, because its copy was not complete; restore it from a backup",
                        maps[at]);
-        *lacks_data |= mark == MARK_INCOMPLETE;
+        *lacks_data |= marks[at] == MARK_INCOMPLETE;
+        good = s_complete (tool, target, maps[at], marks[at], &result);
     }
-    for (size_t at = 0; at < count; at++)
-        if (!s_return_jobs (tool, target, maps[at], &result))
-            return false;
+    free (marks);
+    for (size_t at = 0; good && target->level >= FEATURE_MIRRORED_MAPS && at < count; at++)
+        good = mirror_state_guard (target, maps[at], false);
+    if (!good)
+        return false;
     uint64_t jobs = result.returned, lost = result.lost;
     if (lacks_leases)
         tool_warn (tool, "any jobs that were leased are missing, because the copy began without them");
@@ -317,6 +353,10 @@ mirror_report_failure (const tool_t *tool, const copy_error_t *error)
 //  ------------------------------------------------------------------------------------------------
 //  zgrid promote
 
+static struct {
+    bool accepts_loss;
+} s_options;
+
 typedef struct {
     const tool_t *tool;
     copy_target_t target;
@@ -338,13 +378,32 @@ s_add_mirrored_maps (void *arg, const copy_batch_t *entries)
     return true;
 }
 
+//  Such a map has no cursor if an operator has just asked for a new copy.
+static bool
+s_add_guarded_maps (s_promotion_t *self)
+{
+    zgrid_entry_t reply;
+    int status = zgrid_client_call (self->tool->client, "HELLO", "default", nullptr, nullptr, nullptr,
+                                    &reply);
+    if (!mirror_state_check (&self->target, status))
+        return false;
+    json_auto_t *hello = tree_to_json (reply.value);
+    JSON_EACH (name, json_object_get (hello, "mirrored"))
+        if (json_is_string (name)
+            && json_object_set_new_nocheck (self->maps, json_string_value (name), json_true ()) != 0)
+            return copy_out_of_memory (self->target.error);
+    return true;
+}
+
 static bool
 s_promote (s_promotion_t *self)
 {
     const tool_t *tool = self->tool;
     copy_error_t *error = self->target.error;
     size_t count = 0;
-    if (!target_scan (&self->target, MIRROR_STATE_MAP, false, s_add_mirrored_maps, self))
+    mirror_demand_t demand = s_options.accepts_loss ? MIRROR_AS_IT_IS : MIRROR_WHOLE;
+    if (!target_scan (&self->target, MIRROR_STATE_MAP, false, s_add_mirrored_maps, self)
+        || !s_add_guarded_maps (self))
         return false;
     for (int at = 0; at < tool->operand_count; at++)
         if (!json_object_get (self->maps, tool->operands[at]))
@@ -356,19 +415,21 @@ s_promote (s_promotion_t *self)
             "nothing has been mirrored into this cluster; name the mirror's target with --server");
     if (tool->operand_count)
         return mirror_take_over (tool, &self->target, (const char *const *) tool->operands,
-                                 (size_t) tool->operand_count, false, &self->lacks_data);
+                                 (size_t) tool->operand_count, demand, &self->lacks_data);
     const char **maps = calloc (json_object_size (self->maps), sizeof *maps);
     if (!maps)
         return copy_out_of_memory (error);
     for (void *at = json_object_iter (self->maps); at; at = json_object_iter_next (self->maps, at))
         maps[count++] = json_object_iter_key (at);
-    bool good = mirror_take_over (tool, &self->target, maps, count, false, &self->lacks_data);
+    bool good = mirror_take_over (tool, &self->target, maps, count, demand, &self->lacks_data);
     free (maps);
     return good;
 }
 
-COMMAND (promote, HELP_MAPS + 8, 0, -1, "[MAP...]",
-         "Make a mirror's target take over after its source was lost", .examples = "promote users")
+COMMAND (promote, HELP_MAPS + 8, 0, -1, "[MAP...] [--accept-data-loss]",
+         "Make a mirror's target take over after its source was lost", .examples = "promote users",
+         OPTIONS (FLAG ("accept-data-loss", s_options.accepts_loss,
+                        "Take over even if a copy is not complete")))
 {
     copy_error_t error = { .status = ZGRID_OK };
     s_promotion_t self = { tool, .maps = json_object () };

@@ -14,11 +14,17 @@ bool
 mirror_find_incomplete (zgrid_client_t *source, copy_target_t *target, const char *const *maps, size_t count,
                         const char **waits_for);
 
-//  Stops all mirrors of the maps permanently, returns leased jobs to their queues, and prints the result.
-//  `is_verified` says that mirror_find_incomplete has found nothing. Sets *lacks_data after a warning.
+typedef enum {
+    MIRROR_VERIFIED, // mirror_find_incomplete has found nothing
+    MIRROR_WHOLE,    // The target may lack the last transactions, but an incomplete copy is an error
+    MIRROR_AS_IT_IS
+} mirror_demand_t;
+
+//  Stops all mirrors of the maps permanently, completes their last writes, returns leased jobs to their
+//  queues, opens the maps to other writers, and prints the result. Sets *lacks_data after a warning.
 bool
 mirror_take_over (const tool_t *tool, copy_target_t *target, const char *const *maps, size_t count,
-                  bool is_verified, bool *lacks_data);
+                  mirror_demand_t demand, bool *lacks_data);
 
 //  Reports a failed switch-over and returns its exit status. That is never EXIT_PARTLY, which would mean that
 //  the target has taken over.

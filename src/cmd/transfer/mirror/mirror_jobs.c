@@ -9,7 +9,7 @@
 #include "base/mem.h"
 #include "data/collections/collection.h"
 #include "monitoring/http/tree.h"
-#include "mirror_map.h"
+#include "mirror_state.h"
 
 #define KEY_MARK 0xff // No map's name starts with this byte
 #define KEY_HEAD_SIZE (1 + PAGES_TAG_SIZE)

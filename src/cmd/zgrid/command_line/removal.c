@@ -96,6 +96,17 @@ removal_count_down (bool yes, removal_tick_fn *tick, void *arg)
     return good;
 }
 
+bool
+removal_is_mirrored (zgrid_client_t *client, const char *map)
+{
+    int status;
+    json_auto_t *hello = s_hello (client, &status);
+    JSON_EACH (name, json_object_get (hello, "mirrored"))
+        if (json_is_string (name) && strcmp (json_string_value (name), map) == 0)
+            return true;
+    return false;
+}
+
 int
 removal_check_protection (zgrid_client_t *client, const char *map, bool *is_protected)
 {

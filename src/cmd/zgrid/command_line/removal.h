@@ -31,4 +31,8 @@ removal_count_down (bool yes, removal_tick_fn *tick, void *arg);
 int
 removal_check_protection (zgrid_client_t *client, const char *map, bool *is_protected);
 
+//  Returns true if the cluster says that the map is the target of a mirror.
+bool
+removal_is_mirrored (zgrid_client_t *client, const char *map);
+
 #endif

@@ -124,6 +124,8 @@ COMMAND (destroy, HELP_MAPS + 3, 0, 0, "--yes", "Delete every entry in a map", .
 {
     uint64_t count = 0;
     s_announce_destruction (tool);
+    zgrid_client_act_as_mirror (tool->client, removal_is_mirrored (tool->client, tool->map));
     int status = zgrid_client_destroy_map (tool->client, tool->map, &count);
+    zgrid_client_act_as_mirror (tool->client, false);
     return s_print_count (tool, "removed", count, status);
 }

@@ -354,7 +354,7 @@ s_declare_maps (const cluster_config_t *config, view_t *view)
         char why[MAP_SENTENCE_MAX];
         map_settings_t map = config->maps[at];
         const map_settings_t *stored = view_map (view, bytes_str (map.name));
-        map.protected |= stored->protected;
+        map_change_keep_safeguards (stored, &map);
         bool allowed = *stored->name ? stored->mode == map.mode && map_change_is_allowed (stored, &map, why)
                                      : view->maps_count < VIEW_MAPS_MAX;
         if (allowed && !view_set_map (view, &map))

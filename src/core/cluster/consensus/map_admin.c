@@ -68,6 +68,31 @@ s_store (view_t *view, const map_settings_t *map, bool is_declared, char why[MAP
     return view_set_map (view, map) ? ZGRID_OK : s_refuse (why, ZGRID_NOMEM, "out of memory");
 }
 
+static unsigned
+s_set_mirrored (view_t *view, bytes_t name, bytes_t state, bool *changed, char why[MAP_SENTENCE_MAX])
+{
+    map_settings_t map = *view_map (view, name);
+    bool is_declared = *map.name != 0, is_on = bytes_is (state, "on");
+    if ((!is_on && !bytes_is (state, "off")) || bytes_is (name, WIRE_MIRROR_MAP)
+        || bytes_is (name, WIRE_INTENT_MAP))
+        return s_refuse (why, ZGRID_MALFORMED,
+                         "expected map NAME mirrored on|off, with an application's map");
+    if (view->level < FEATURE_MIRRORED_MAPS)
+        return s_refuse (why, ZGRID_MISMATCH, "mirrored needs a newer format level; see `zgrid upgrade`");
+    if (map.mirrored == is_on)
+        return ZGRID_OK;
+    map.mirrored = is_on;
+    memcpy (map.name, name.data, name.size);
+    map.name[name.size] = 0;
+    unsigned status = ZGRID_OK;
+    if (!map.events && !map.classes && map_settings_has_only_events (&map))
+        view_remove_map (view, name);
+    else
+        status = s_store (view, &map, is_declared, why);
+    *changed |= status == ZGRID_OK;
+    return status;
+}
+
 unsigned
 map_admin_apply (view_t *view, const bytes_t *words, size_t count, bool *changed, char why[MAP_SENTENCE_MAX])
 {
@@ -75,6 +100,8 @@ map_admin_apply (view_t *view, const bytes_t *words, size_t count, bool *changed
     if (name.size == 0 || name.size > VIEW_MAP_MAX || memchr (name.data, 0, name.size))
         return s_refuse (why, ZGRID_MALFORMED,
                          "a map name must be 1 to 255 bytes long and contain no zero byte");
+    if (count == 4 && bytes_is (words[2], "mirrored"))
+        return s_set_mirrored (view, name, words[3], changed, why);
     const map_settings_t before = *view_map (view, name);
     map_settings_t map = before;
     bool is_declared = *before.name != 0, resets = count == 3 && bytes_is (words[2], "reset");
@@ -90,7 +117,7 @@ map_admin_apply (view_t *view, const bytes_t *words, size_t count, bool *changed
     if (!map_change_is_allowed (&before, &map, why))
         return ZGRID_DENIED;
     //  A map with nothing but default settings needs no declaration.
-    if (resets && map.mode == MAP_CP && !map.protected) {
+    if (resets && map.mode == MAP_CP && !map.protected && !map.mirrored) {
         if (is_declared)
             view_remove_map (view, name);
         *changed |= is_declared;

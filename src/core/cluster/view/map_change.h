@@ -17,6 +17,14 @@ map_change_is_stricter (const map_settings_t *before, const map_settings_t *afte
 bool
 map_change_is_allowed (const map_settings_t *before, const map_settings_t *after, char why[MAP_SENTENCE_MAX]);
 
+//  Carries over what a configuration file cannot lift: the protection, and the state `mirrored`.
+static inline void
+map_change_keep_safeguards (const map_settings_t *before, map_settings_t *after)
+{
+    after->protected |= before->protected;
+    after->mirrored = before->mirrored;
+}
+
 //  If the change to this setting weakens the map's safeguards, returns the consequence as a clause.
 //  Otherwise returns NULL.
 const char *

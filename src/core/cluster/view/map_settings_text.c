@@ -261,7 +261,7 @@ map_settings_has_only_events (const map_settings_t *self)
         if (number != MAP_SETTING_events
             && map_settings_get (self, number) != map_settings_list[number].usual)
             return false;
-    return !self->tracking;
+    return !self->tracking && !self->mirrored;
 }
 
 unsigned

@@ -102,7 +102,7 @@ unsigned
     map_settings_change (map_settings_t *self, uint8_t copies, const bytes_t *words, size_t count,
                          char why[MAP_SENTENCE_MAX]);
 
-//  Resets all settings except the mode, the protection, and the min_sync of a protected CP map.
+//  Resets all settings except the mode, the protection, `mirrored`, and the min_sync of a protected CP map.
 void
     map_settings_reset (map_settings_t *self);
 

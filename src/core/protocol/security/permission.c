@@ -181,6 +181,26 @@ s_may_touch (const user_t *user, uint32_t rights, bytes_t map, denial_t *denial)
                && s_has_all (user, RIGHT_WRITE, bytes_str ("*"), denial));
 }
 
+//  Finds the map in ADMIN ["map", NAME, "mirrored", STATE], which a mirror sends without being an admin.
+static bool
+s_marks_mirrored_map (const request_t *request, bytes_t *map)
+{
+    if (request->op != OP_ADMIN || request->value.kind != VALUE_TREE)
+        return false;
+    mp_reader_t reader = mp_of (request->value.bytes);
+    uint32_t count;
+    bytes_t verb, setting, state;
+    return mp_array (&reader, &count) && count == 4 && mp_bytes (&reader, &verb) && bytes_is (verb, "map")
+           && mp_bytes (&reader, map) && mp_bytes (&reader, &setting) && bytes_is (setting, "mirrored")
+           && mp_bytes (&reader, &state) && (bytes_is (state, "on") || bytes_is (state, "off"));
+}
+
+static bool
+s_may_mirror (const user_t *user, denial_t *denial)
+{
+    return permission_has (user, RIGHT_WRITE | RIGHT_LOCK, bytes_str (WIRE_MIRROR_MAP), denial);
+}
+
 bool
 permission_check_options (const user_t *user, const request_t *request, const options_t *options,
                           denial_t *denial)
@@ -188,6 +208,13 @@ permission_check_options (const user_t *user, const request_t *request, const op
     if (!user)
         return s_deny_revoked (denial);
     uint32_t rights = op_info (request->op)->rights;
+    bytes_t mirrored;
+    if (s_marks_mirrored_map (request, &mirrored))
+        return s_may_mirror (user, denial) && permission_has (user, RIGHT_WRITE, mirrored, denial);
+    if (options->given & OPT_mirror && !s_may_mirror (user, denial))
+        return false;
+    if (options->given & OPT_mirror && request->op == OP_DESTROY)
+        rights |= RIGHT_ADMIN;
     if (options->given & OPT_get)
         rights |= RIGHT_READ;
     if (request->op == OP_UPDATE && command_name_reveals (request->value))

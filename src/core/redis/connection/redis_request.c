@@ -495,7 +495,10 @@ request_fail_for (redis_request_t *request, refusal_t reason)
 {
     char error[sizeof "WRONGTYPE " + WIRE_ERROR_MAX];
     bool has_code = reason == REFUSAL_NOT_A_HYPERLOGLOG || reason == REFUSAL_CORRUPT_HYPERLOGLOG;
-    const char *code = has_code ? "" : reason == REFUSAL_OWNED_TABLE ? "WRONGTYPE " : "ERR ";
+    const char *code = has_code                        ? ""
+                       : reason == REFUSAL_OWNED_TABLE ? "WRONGTYPE "
+                       : reason == REFUSAL_MIRRORED    ? "READONLY "
+                                                       : "ERR ";
     snprintf (error, sizeof error, "%s%s", code, refusal_text (reason));
     return request_fail_with (request, reason, error);
 }
@@ -599,7 +602,7 @@ request_fail_status (redis_request_t *request, const reply_t *reply)
         request->gateway->context.full_until = request->gateway->context.moment.now + GATEWAY_FULL_MS;
     wire_reply_text (reply, text);
     refusal_t reason = refusal_of (reply);
-    if (reason == REFUSAL_OWNED_TABLE) {
+    if (reason == REFUSAL_OWNED_TABLE || reason == REFUSAL_MIRRORED) {
         request_fail_for (request, reason);
         return;
     }

@@ -6,6 +6,7 @@
 #include "storage/gate/tickets.h"
 #include "storage/writes/entry_ttl.h"
 #include "storage/gate/gate.h"
+#include "storage/gate/mirrored_maps.h"
 #include "storage/commit/write_set.h"
 #include "protocol/wire_impl.h"
 #include "in_place_impl.h"
@@ -194,6 +195,8 @@ s_admit (in_place_t *self, op_context_t *call, bool writes, const collection_com
 {
     bytes_t key = self->request.key;
     if (key.size > call->storage->config.key_max || !s_count_bytes (self, key.size))
+        return in_place_give_up (self, IN_PLACE_DECLINED);
+    if (writes && map_is_mirrored (call->storage, self->request.map)) // The slower route explains the refusal
         return in_place_give_up (self, IN_PLACE_DECLINED);
     if (writes && self->only_reads)
         return in_place_give_up (self, IN_PLACE_WRITES);

@@ -14,6 +14,7 @@
 #include "storage/commit/replicated_log.h"
 #include "storage/queues/exec_jobs.h"
 #include "storage/gate/gate.h"
+#include "storage/gate/mirrored_maps.h"
 #include "monitoring/statistics/stats.h"
 #include "storage/gate/claims.h"
 #include "storage/commit/intents.h"
@@ -246,10 +247,14 @@ s_check (s_exec_t *self)
 {
     op_context_t *call = self->call;
     uint32_t records = self->conditions + self->records + self->later;
+    bool is_from_mirror = call->options.given & OPT_mirror;
     for (uint32_t at = 0; at < records + self->later_conditions; at++) {
         const request_t *request = &self->items[at].request;
-        if ((at >= self->conditions && at < records && !s_check_record (call, request))
-            || !exec_check_place (call, request))
+        bool is_record = at >= self->conditions && at < records;
+        if ((is_record && !s_check_record (call, request)) || !exec_check_place (call, request))
+            return false;
+        if (is_record && !call->decided
+            && !mirrored_maps_admit (call, request, is_from_mirror || call->options.given & OPT_mirror))
             return false;
         self->has_guards = self->has_guards || op_has_trait (request->op, TRAIT_GUARD);
     }

@@ -36,7 +36,7 @@ s_find_schedule (op_context_t *call, const request_t *queue)
     const queue_tracker_t *tracker = storage->queues->tracker;
     buf_t *key = &storage->queues->related_key;
     if ((tracker && !tracker->has_seen_schedules) || storage->sandbox.read_node
-        || call->options.given & (OPT_plain | OPT_skipkept))
+        || call->options.given & (OPT_plain | OPT_skipkept | OPT_mirror))
         return nullptr;
     const store_t *store = map_find_store (storage, call->partition, queue->map);
     if (!store || !queue_key_with (queue->key, QUEUE_SCHEDULE, key) || key->failed)

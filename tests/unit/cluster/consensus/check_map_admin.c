@@ -60,6 +60,20 @@ TEST (settings_of_maps_are_agreed_on_and_taken_back)
     ck_assert (s_settings ("a")->ttl == 0 && s_settings ("a")->mode == MAP_AP);
 }
 
+TEST (only_the_end_of_a_mirror_makes_its_map_writable)
+{
+    grid_begin (&s_grid, 3);
+    const char *text;
+
+    ck_assert_uint_eq (grid_admin (&s_grid, 0, "map m mirrored on", &text), ZGRID_OK);
+    ck_assert_uint_eq (grid_admin (&s_grid, 0, "map m ttl 5", &text), ZGRID_OK);
+    ck_assert_uint_eq (grid_admin (&s_grid, 0, "map m reset", &text), ZGRID_OK);
+    ck_assert (s_settings ("m")->mirrored && s_settings ("m")->ttl == 0);
+    ck_assert_uint_eq (grid_admin (&s_grid, 0, "map m mirrored off", &text), ZGRID_OK);
+    ck_assert_uint_eq (grid_view (&s_grid)->maps_count, 0);
+    ck_assert_uint_eq (grid_admin (&s_grid, 0, "map zgrid.mirror mirrored on", &text), ZGRID_MALFORMED);
+}
+
 TEST (a_reset_keeps_the_min_sync_of_a_protected_map)
 {
     grid_begin (&s_grid, 3);

@@ -110,6 +110,17 @@ TEST (nobody_may_do_anything)
     }
 }
 
+TEST (a_writer_cannot_pose_as_a_mirror)
+{
+    static const char words[] = "\x94\xa3map\xa5"
+                                "carts\xa8mirrored\xa3off";
+    const value_t order = { .kind = VALUE_TREE, .bytes = bytes_str (words) };
+    ck_assert_uint_eq (s_ask (RIGHT_ADMIN - 1, OP_ADMIN, &order, NULL), 1);
+    ck_assert_str_eq (s_denial.text, "user app may not write map zgrid.mirror");
+    ck_assert_uint_eq (s_ask (RIGHT_ADMIN - 1, OP_PUT, NULL, &(options_t) { .given = OPT_mirror }), 1);
+    ck_assert_uint_eq (s_ask (RIGHT_ADMIN, OP_ADMIN, &order, NULL), 0);
+}
+
 TEST (options_need_rights_of_their_own)
 {
     options_t get = { .given = OPT_get }, locks = { .given = OPT_locks }, events = { .given = OPT_events };

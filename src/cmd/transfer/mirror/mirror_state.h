@@ -1,0 +1,57 @@
+//  mirror_state: what a mirror keeps in its target, which `zgrid promote` reads too.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef ZGRID_MIRROR_STATE_H_INCLUDED
+#define ZGRID_MIRROR_STATE_H_INCLUDED
+
+#include "cmd/transfer/target.h"
+
+//  The map in the target that has a cursor and a lock for each mirrored map, under that map's name.
+#define MIRROR_STATE_MAP WIRE_MIRROR_MAP
+//  Precedes a map's cursor while its copy lacks keys, or may have parts of transactions.
+#define MIRROR_COPYING "copying "
+//  Replaces a map's cursor once the target has taken over, which stops every mirror of that map.
+//  Further words follow (mirror_finish.c).
+#define MIRROR_FINISHED "finished"
+#define MIRROR_LEASE_MS 3000 // Of the lock
+
+static inline bool
+mirror_is_finished_mark (zgrid_bytes_t cursor)
+{
+    bytes_t text = bytes_of (cursor.data, cursor.size);
+    return bytes_strip_prefix (&text, MIRROR_FINISHED);
+}
+
+//  The options for a watch that resumes at a saved cursor, or that begins with a snapshot if it is empty.
+zgrid_watch_options_t
+mirror_watch_options (const char *saved);
+
+//  Returns true for ZGRID_OK. Otherwise it records the failure of the last request on MIRROR_STATE_MAP.
+[[nodiscard]] bool
+mirror_state_check (copy_target_t *target, int status);
+
+//  Makes the target reject other writers of a map, or accept them again, and waits until all partitions do.
+[[nodiscard]] bool
+mirror_state_guard (copy_target_t *target, const char *map, bool is_on);
+
+//  A transaction in the target. Initialize with zeros.
+typedef struct {
+    buf_t conditions, records;
+    uint32_t condition_count, record_count;
+} mirror_transaction_t;
+
+void
+mirror_transaction_require (mirror_transaction_t *self, const char *map, bytes_t key, uint64_t version);
+
+//  Adds a PUT, or a DEL if `value` is NULL.
+void
+mirror_transaction_write (mirror_transaction_t *self, const char *map, bytes_t key, const bytes_t *value,
+                          const options_t *options);
+
+//  Returns the status. The client has the reason for a failure.
+[[nodiscard]] int
+mirror_transaction_commit (const mirror_transaction_t *self, zgrid_client_t *client);
+
+void
+mirror_transaction_clear (mirror_transaction_t *self);
+
+#endif
