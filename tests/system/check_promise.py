@@ -30,7 +30,7 @@ def scenario():
     for kind in "native", "Redis":
         operations = {line["op"] for line in completed if kind in line["client"]}
         check(len(operations) == 6, "%s clients completed only %s" % (kind, sorted(operations)))
-    check("271 partitions and 2 replicas\nSettings:     the default configuration" in output,
+    check("271 partitions and 3 replicas\nSettings:     the default configuration" in output,
           "it did not test the default configuration")
     readers = {line["client"] for line in completed if "pinned" in line["client"] and line["op"] == "get"}
     check(len(readers) == 3, "the pinned readers are %s" % sorted(readers))

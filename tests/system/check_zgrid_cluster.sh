@@ -180,7 +180,7 @@ does 0 'did set voters 5' set voters 5
 does 0 'did map near mode ap' map create near --mode ap
 does 0 'did map two mode cp min_sync 2' map create two --min-sync 2
 warns 'did map two ttl 10000 idle 300000 max_bytes 67108864 events put,evict' \
-    map set two ttl 10s idle 5m max_bytes 64M events evict,put
+    map set two ttl 10s idle 5m max_bytes 64M events evict,put --yes
 does 0 'did map two reset' map reset two
 does 0 'did drain n2' drain n2 --no-wait
 warns 'did recover 3 accept-data-loss' recover 3 --accept-data-loss
