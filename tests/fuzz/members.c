@@ -203,7 +203,7 @@ s_start_cluster (fuzz_member_t *member, bool returns, uint8_t level)
     snprintf (config.self.name, sizeof config.self.name, "n%u", s_index (member));
     snprintf (config.self.host, sizeof config.self.host, "n%u", s_index (member));
     cluster_port_t port = {
-        member, s_send_control, s_event, s_hand_over, self->has_disks ? s_keep_vote : NULL, s_offer
+        member, s_send_control, s_event, s_hand_over, self->has_disks ? s_keep_vote : NULL, s_offer, NULL
     };
     member->cluster = cluster_new (&config, &port, &member->lease, self->now);
     assert (member->cluster);

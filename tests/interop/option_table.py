@@ -5,7 +5,7 @@ SPDX-License-Identifier: MPL-2.0
 import os
 import re
 
-COMMON = {"session", "ack", "deadline", "sent", "attach", "must", "announce"}
+COMMON = {"session", "ack", "deadline", "sent", "attach", "must", "announce", "mirror"}
 TTLS = {"ex", "px", "exat", "pxat"}
 EXPIRY = TTLS | {"keepttl", "newttl"}
 CRITICAL = EXPIRY | set("nx xx gt lt ifversion ifeq load fence match regex type prefix delay attempts offset into".split())

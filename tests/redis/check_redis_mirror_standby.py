@@ -141,7 +141,7 @@ def writes_a_small_batch_at_once(source, target):
         mirror.until("the first copy is complete", lambda: is_following(mirror))
         origin.transact(bank.transfer)
         mirror.until("a transfer arrives", lambda: bank.count(grid))
-        target.tool("map", "set", bank.log, "max_bytes", "1")
+        target.tool("map", "set", bank.log, "max_bytes", "1B", "--yes")
         origin.transact(bank.transfer)
         mirror.until("the target refuses a write", lambda: "Retrying" in mirror.errors)
         bank.check_balance(grid)
@@ -154,7 +154,7 @@ def completes_a_journal(source, target):
         origin.transact(bank.transfer)
         with Mirror(source, target, *bank.maps) as mirror:
             mirror.until("the first copy is complete", lambda: is_following(mirror))
-            target.tool("map", "set", bank.log, "max_bytes", "300000")
+            target.tool("map", "set", bank.log, "max_bytes", "300000B", "--yes")
             with mirror.paused():
                 for _ in range(150):
                     origin.transact(bank.transfer)
