@@ -228,7 +228,7 @@ TEST (maps_in_a_file_are_checked_and_printed)
     ck_assert_str_eq (zgrid_node_setting (other, "maps.c.policy"), "lru");
     ck_assert_int_eq (zgrid_node_set (node, "maps.a #b.mode", "ap"), ZGRID_OK);
     ck_assert_int_eq (zgrid_node_check (node), ZGRID_MALFORMED);
-    ck_assert_int_eq (zgrid_node_set (other, "maps.c.min_sync", "3"), ZGRID_OK);
+    ck_assert_int_eq (zgrid_node_set (other, "maps.c.min_sync", "4"), ZGRID_OK);
     ck_assert_int_eq (zgrid_node_check (other), ZGRID_MALFORMED);
     zgrid_node_destroy (&node);
     zgrid_node_destroy (&other);

@@ -114,6 +114,9 @@ s_choose_step (sim_t *sim, uint32_t key, step_kind_t kind)
     chance_t *chance = &sim->collections->chance;
     const model_key_t *held = &sim->collections->model->keys[key];
     collection_type_t type = model_key_type (key);
+    //  Leased jobs expire with their queue, but no log entry shows when, so the model could not follow.
+    if (kind == STEP_EXPIRE && key == 0)
+        kind = STEP_DELETE;
     step_t step = { .kind = kind, .key = key, .back = chance_of (chance, 0.5) };
     step.ttl = (uint32_t) chance_between (chance, 20, 1500);
     step.ends_at = sim->now + step.ttl * 980 - 4000; // Clocks drift by 1 %, and count whole milliseconds

@@ -414,6 +414,17 @@ s_acknowledge (collection_model_t *self, const step_t *step)
     return true;
 }
 
+//  `keys` has a bit for each key. Returns true if they had any lease.
+static bool
+s_discard_leases (collection_model_t *self, uint32_t keys)
+{
+    uint32_t before = self->leases_count;
+    for (uint32_t at = before; at--;)
+        if (keys >> self->leases[at].take.key & 1)
+            self->leases[at] = self->leases[--self->leases_count];
+    return self->leases_count < before;
+}
+
 static void
 s_destroy (collection_model_t *self, const step_t *step, s_digest_t *digest)
 {
@@ -423,9 +434,7 @@ s_destroy (collection_model_t *self, const step_t *step, s_digest_t *digest)
             count += s_exists (&self->keys[key]);
             s_delete (&self->keys[key]);
         }
-    for (uint32_t at = self->leases_count; at--;)
-        if (step->keys >> self->leases[at].take.key & 1)
-            self->leases[at] = self->leases[--self->leases_count];
+    (void) s_discard_leases (self, step->keys);
     s_mix (digest, count);
 }
 
@@ -453,6 +462,8 @@ model_apply (collection_model_t *self, const step_t *step)
         case STEP_DELETE:
             found = s_exists (key);
             s_delete (key);
+            if (model_key_type (step->key) == COLLECTION_LIST) // A queue's leased jobs go with it
+                found |= s_discard_leases (self, 1U << step->key);
             break;
         case STEP_EXPIRE:
             found = key->expires = s_exists (key);
