@@ -30,13 +30,16 @@ main (int argc, char *argv[])
         puts ("listening");
         fflush (stdout);
     }
-    for (long left = atol (argv[2]); left > 0 && status == ZGRID_OK; left--) {
+    for (long left = atol (argv[2]); left > 0 && status == ZGRID_OK;) {
         zgrid_message_t message;
         status = zgrid_topic_receive (topic, &message, 20000);
         if (status != ZGRID_OK)
             break;
         if (message.lost || message.gap)
             printf ("%" PRIu64 " lost%s\n", message.lost, message.gap ? ", and perhaps more" : "");
+        if (message.channel.size == 0) // A gap notice
+            continue;
+        left--;
         printf ("%.*s: %.*s\n", (int) message.channel.size, (const char *) message.channel.data,
                 (int) message.message.size, (const char *) message.message.data);
     }

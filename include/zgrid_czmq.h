@@ -213,8 +213,8 @@ zgrid_czmq_client_actor (zgrid_client_t *client);
 //    "MESSAGE", channel, message, pattern, lost, gap
 //
 //  The first form answers a command; a subscription is active after the status "OK". The second has the
-//  fields of zgrid_message_t, with `lost` as a decimal number and `gap` as "0" or "1". The pipe holds 20,000
-//  unread messages in addition to the subscriber's own queue.
+//  fields of zgrid_message_t, with `lost` as a decimal number and `gap` as "0" or "1". In a gap notice, the
+//  channel is empty. The pipe holds 20,000 unread messages in addition to the subscriber's own queue.
 ZGRID_EXPORT zactor_t *
 zgrid_czmq_topic_actor (zgrid_topic_t *topic);
 

@@ -10,7 +10,9 @@
     To publish, and to query subscriptions, use a zgrid_client_t. To subscribe, use a zgrid_topic_t, which
     like every handle must be used by one thread at a time. It is connected to one member, and switches to
     another one automatically if that member fails or leaves. The number of messages lost meanwhile is
-    unknown, so the next message of each subscription is marked (`gap`).
+    unknown, so the next message of each subscription is marked (`gap`). The same goes for any other loss
+    that cannot be counted. If no such message arrives within half a second, the subscriber receives a gap
+    notice: a message with `gap`, an empty channel and no content, which stands for all its subscriptions.
 
     Channels and patterns have 1 to 255 bytes without zero bytes. In patterns * matches any bytes, ? one
     byte, [abc] and [a-e] one of these, [^abc] any other byte, and \ makes the next byte literal. A
@@ -82,12 +84,11 @@ typedef struct {
 
 //  A received message.
 typedef struct {
-    zgrid_bytes_t channel;
+    zgrid_bytes_t channel; // Empty in a gap notice
     zgrid_bytes_t pattern; // The matching pattern; data NULL: subscribed by the channel's name
     zgrid_bytes_t message;
     uint64_t lost;         // Messages of this subscription lost before this one
-    bool gap;              // An unknown number of further messages was lost, because the connection changed
-                           // or the publisher restarted
+    bool gap;              // An unknown number of further messages may have been lost
 } zgrid_message_t;
 
 //  Creates a subscriber without subscriptions. Returns ZGRID_OK; ZGRID_MALFORMED if an endpoint is invalid;

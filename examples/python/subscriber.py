@@ -39,6 +39,8 @@ def main(endpoint, channel, count):
         topic, body = sub.recv_multipart()
         if topic == token:  # All members know the subscription now
             print("listening", flush=True)
+        elif not records(body):
+            print("messages may have been lost", flush=True)
         for publisher, name, number, message in records(body):
             lost = number - numbers.get(publisher, number - 1) - 1
             numbers[publisher] = number

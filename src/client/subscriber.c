@@ -126,6 +126,8 @@ topic_lost (client_subscription_t *self, uint64_t link, uint64_t publisher, uint
     *gap = link != self->link;
     if (*gap)
         self->marks_count = 0;
+    *gap = *gap || self->has_gap;
+    self->has_gap = false;
     self->link = link;
     topic_mark_t *mark = s_mark (self, publisher);
     uint64_t lost = 0;
@@ -141,6 +143,49 @@ topic_lost (client_subscription_t *self, uint64_t link, uint64_t publisher, uint
     *gap = *gap || (mark->number && number <= mark->number);
     mark->number = number;
     return lost;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Gaps. The next message of a subscription reports one. If that does not come soon, a notice does.
+
+static void
+s_schedule_notice (zgrid_topic_t *self)
+{
+    if (!self->gap_at)
+        self->gap_at = wait_clock () + TOPIC_GAP_MS;
+}
+
+//  Accepts NULL.
+static void
+s_note_gap (zgrid_topic_t *self, client_subscription_t *subscription)
+{
+    if (!subscription)
+        return;
+    subscription->has_gap = true;
+    s_schedule_notice (self);
+}
+
+//  A gap has not ended before the subscriptions are active again, and the program would reload its state too
+//  early.
+static bool
+s_take_notice (zgrid_topic_t *self, zgrid_message_t *message)
+{
+    if (!self->gap_at || wait_clock () < self->gap_at)
+        return false;
+    self->gap_at = 0;
+    size_t place = 0;
+    hash_link_t *item = nullptr;
+    while (self->sub && !self->is_rejoining
+           && (item = hash_table_each (&self->subscriptions, &place, item))) {
+        const client_subscription_t *subscription = (client_subscription_t *) item;
+        if (subscription->has_gap || subscription->link != self->link) {
+            *message = (zgrid_message_t) { .channel = zgrid_str (""),
+                                           .message = zgrid_str (""),
+                                           .gap = true };
+            return true;
+        }
+    }
+    return false;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -198,8 +243,13 @@ s_observe (zgrid_topic_t *self)
 static bool
 s_receive_message (zgrid_topic_t *self)
 {
-    if (!self->sub || !sock_receive (self->sub, &self->topic))
+    if (!self->sub || !sock_receive (self->sub, &self->topic)) {
+        if (self->backlog_max && self->backlog >= self->backlog_max)
+            topic_each (self, s_note_gap);
+        self->backlog = 0;
         return false;
+    }
+    self->backlog++;
     self->joined = true; // The monitor may report it later
     bool two = zmq_msg_more (&self->topic);
     bool more = two && sock_receive (self->sub, &self->body) && zmq_msg_more (&self->body);
@@ -225,18 +275,23 @@ s_is_answer (zgrid_topic_t *self)
         self->answered = true;
         zmq_setsockopt (self->sub, ZMQ_UNSUBSCRIBE, frame.data, frame.size);
         *self->token = 0;
+        if (self->is_rejoining)
+            s_schedule_notice (self);
+        self->is_rejoining = false;
     }
     return true;
 }
 
-//  Stores messages that arrive while waiting for a reply. Without space they are lost, which their numbers
-//  show.
+//  Stores messages that arrive while waiting for a reply. Without space they are lost.
 static void
 s_keep (zgrid_topic_t *self)
 {
     topic_kept_t *kept = self->kept_count < (size_t) self->queue ? mem_alloc_zero (1, sizeof *kept) : NULL;
-    if (!kept)
+    if (!kept) {
+        s_note_gap (self,
+                    topic_find (self, bytes_of (zmq_msg_data (&self->topic), zmq_msg_size (&self->topic))));
         return;
+    }
     kept->link = self->link;
     zmq_msg_init (&kept->topic);
     zmq_msg_init (&kept->body);
@@ -332,7 +387,9 @@ topic_connect (zgrid_topic_t *self, const char *endpoint)
     s_watch (self, self->sub);
     if (self->monitor)
         s_watch (self, self->monitor);
-    if (*self->token)
+    self->is_rejoining = self->subscriptions.count > 0;
+    self->repeat_at = wait_clock () + TOPIC_ASK_MS;
+    if (*self->token || self->is_rejoining)
         topic_request (self);
     return true;
 }
@@ -432,6 +489,11 @@ topic_chores (zgrid_topic_t *self)
         topic_disconnect (self);
         self->ask_at = now;
     }
+    if (self->sub && self->is_rejoining && now >= self->repeat_at) {
+        self->repeat_at = now + TOPIC_ASK_MS;
+        self->poked = true;
+        topic_request (self);
+    }
     zgrid_client_process (self->control);
     s_request_router (self, now);
 }
@@ -444,6 +506,8 @@ static uint64_t
 topic_next (const zgrid_topic_t *self)
 {
     uint64_t now = wait_clock (), next = TOPIC_ASK_MS;
+    if (self->gap_at && self->gap_at < now + next)
+        next = self->gap_at > now ? self->gap_at - now : 0;
     if (!self->control)
         return next;
     int control = zgrid_client_timeout (self->control);
@@ -563,13 +627,15 @@ topic_obey_interrupts (zgrid_topic_t *self)
 }
 
 int
-topic_new_inner (zgrid_topic_t **self_p, const char *endpoint, context_t *context)
+topic_new_inner (zgrid_topic_t **self_p, const char *endpoint, int hwm, context_t *context)
 {
     *self_p = NULL;
     zgrid_topic_t *self = s_new (0, 0, context_hold (context));
-    if (self && topic_connect (self, endpoint))
+    if (self && topic_connect (self, endpoint)) {
+        //  An inproc queue holds both high-water marks, but its sender counts what is read only by halves.
+        self->backlog_max = ((uint64_t) hwm + (uint64_t) self->queue) / 2;
         *self_p = self;
-    else
+    } else
         zgrid_topic_destroy (&self);
     return self ? ZGRID_OK : ZGRID_NOMEM;
 }
@@ -626,6 +692,8 @@ s_open (zgrid_topic_t *self)
     bytes_t frame = bytes_of (zmq_msg_data (&self->topic), zmq_msg_size (&self->topic));
     bytes_t body = bytes_of (zmq_msg_data (&self->body), zmq_msg_size (&self->body));
     self->of = message_open (body, &self->reader) ? topic_find (self, frame) : NULL;
+    if (self->of && mp_at_end (&self->reader)) // The server's notice
+        s_note_gap (self, self->of);
     return self->of;
 }
 
@@ -665,9 +733,12 @@ s_receive (zgrid_topic_t *self, zgrid_message_t *message)
             s_open (self);
             continue;
         }
+        //  Other subscriptions may keep the queue from ever being empty.
+        if (self->since_chores == 0 && s_take_notice (self, message))
+            return true;
         self->of_link = self->link;
         if (!s_receive_message (self))
-            return false;
+            return s_take_notice (self, message);
         if (!s_is_answer (self))
             s_open (self);
     }

@@ -21,6 +21,7 @@
 #define TOPIC_AGAIN_MS 50u // The same without a connection
 #define TOPIC_JOIN_MS 1000u // Timeout of a new connection
 #define TOPIC_REPEAT_MS 500u // Requests are repeated, because an overloaded server drops them
+#define TOPIC_GAP_MS 500u // How long a gap waits for a message that reports it
 #define TOPIC_CHORES 256u // Messages between two rounds of other work
 #define TOPIC_ENDPOINT_MAX 256u
 
@@ -35,6 +36,7 @@ typedef struct subscription {
     topic_mark_t *marks; // Of the present connection
     uint32_t marks_count, marks_room;
     uint64_t link; // Connection of the last message
+    bool has_gap;  // The next message must report one
     uint16_t size;
     uint8_t frame[]; // The topic as sent in the subscription
 } client_subscription_t;
@@ -72,6 +74,12 @@ struct zgrid_topic {
     uint32_t since_chores; // Number of messages
     char token[20];        // Of the expected reply; "": none
     bool answered;
+    bool is_rejoining; // The subscriptions have not been confirmed on the new connection
+    uint64_t repeat_at; // When to ask for that confirmation again
+    uint64_t gap_at;   // When to report the gaps that no message has reported by then, or 0
+    //  Only for an embedded node: the messages since the queue was last empty, and the number from which
+    //  ZeroMQ may have dropped some
+    uint64_t backlog, backlog_max;
     bool interruptible; // Blocking calls end when zsys_interrupted is set
     bool poked;      // The socket was used since it was last empty
     uint64_t tokens; // Number of tokens so far

@@ -7,10 +7,10 @@
 
 #include "host/context.h"
 
-//  Connects to the inproc endpoint of a node in this process, in its context. Returns ZGRID_OK or
-//  ZGRID_NOMEM; *self_p is NULL unless ZGRID_OK.
+//  Connects to the inproc endpoint of a node in this process, in its context. `hwm` is that endpoint's
+//  ZMQ_SNDHWM. Returns ZGRID_OK or ZGRID_NOMEM; *self_p is NULL unless ZGRID_OK.
 int
-    topic_new_inner (zgrid_topic_t **self_p, const char *endpoint, context_t *context);
+    topic_new_inner (zgrid_topic_t **self_p, const char *endpoint, int hwm, context_t *context);
 
 //  Makes blocking calls end when zsys_interrupted is set.
 void

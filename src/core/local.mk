@@ -154,7 +154,7 @@ libzgrid_core_la_SOURCES += \
     src/core/router/pubsub/audience.c src/core/router/pubsub/backlog.c src/core/router/pubsub/pubsub.c \
     src/core/router/pubsub/pubsub_announcement.c \
     src/core/router/pubsub/pubsub_barrier.c src/core/router/pubsub/pubsub_query.c src/core/router/pubsub/pubsub_tally.c \
-    src/core/router/pubsub/pubsub_senders.c \
+    src/core/router/pubsub/pubsub_natives.c src/core/router/pubsub/pubsub_senders.c \
     src/core/router/pubsub/queue_padding.c src/core/router/pubsub/recent_channels.c src/core/router/pubsub/redis_pattern.c \
     src/core/router/pubsub/sequencer.c src/core/router/pubsub/subscribers.c src/core/router/pubsub/tally.c \
     src/core/router/pubsub/topics.c \

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "client/subscriber_inner.h"
 #include "node_impl.h"
+#include "router/pubsub/queue_padding.h"
 
 int
 zgrid_node_topic (zgrid_node_t *self, zgrid_topic_t **topic_p)
@@ -13,7 +14,8 @@ zgrid_node_topic (zgrid_node_t *self, zgrid_topic_t **topic_p)
         node_fail (self, "the node has not been started");
         return ZGRID_UNAVAILABLE;
     }
-    int status = topic_new_inner (topic_p, self->subscribe_inproc, self->context);
+    const queue_padding_t queue = { .limit = settings_uint (self->settings, SETTING_pubsub_queue_bytes) };
+    int status = topic_new_inner (topic_p, self->subscribe_inproc, queue_padding_hwm (&queue), self->context);
     if (status != ZGRID_OK)
         node_fail (self, "cannot create a subscriber: %s", zgrid_status_text (status));
     return status;

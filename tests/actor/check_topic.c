@@ -246,3 +246,45 @@ TEST (when_its_member_leaves_it_goes_on_at_another_and_says_so)
     zgrid_topic_destroy (&topic);
     zgrid_client_destroy (&client);
 }
+
+static void
+s_expect_notice (zgrid_topic_t *topic)
+{
+    zgrid_message_t message;
+    do
+        ck_assert_int_eq (zgrid_topic_receive (topic, &message, S_PATIENCE), ZGRID_OK);
+    while (message.channel.size);
+    ck_assert (message.gap && message.message.size == 0);
+    ck_assert_int_eq (zgrid_topic_receive (topic, &message, 0), ZGRID_TIMEOUT);
+}
+
+TEST (a_reconnection_is_reported_without_a_further_message)
+{
+    zgrid_topic_t *topic = s_topic (1);
+    ck_assert_int_eq (zgrid_topic_subscribe (topic, zgrid_str ("a")), ZGRID_OK);
+    zgrid_node_destroy (&s_nodes[1]);
+    s_expect_notice (topic);
+    zgrid_topic_destroy (&topic);
+}
+
+TEST_CASE ("embedded", .timeout = TEST_TIMEOUT);
+
+TEST (an_overflow_is_reported_without_a_further_message)
+{
+    static const char large[4 << 20];
+    zgrid_topic_t *topic;
+    zgrid_node_t *node = s_nodes[0] = zgrid_node_new ();
+    ck_assert_int_eq (zgrid_node_set (node, "pubsub.queue_bytes", "1M"), ZGRID_OK);
+    ck_assert_int_eq (zgrid_node_start (node), ZGRID_OK);
+    zgrid_client_t *client = s_client (0);
+    ck_assert_int_eq (zgrid_node_topic (node, &topic), ZGRID_OK);
+    ck_assert_int_eq (zgrid_topic_subscribe (topic, zgrid_str ("a")), ZGRID_OK);
+    for (int at = 0; at < 10; at++)
+        ck_assert_int_eq (
+            zgrid_client_publish (client, zgrid_str ("a"), (zgrid_bytes_t) { large, sizeof large }, nullptr),
+            ZGRID_OK);
+    s_expect_notice (topic);
+    zgrid_topic_destroy (&topic);
+    zgrid_client_destroy (&client);
+    zgrid_node_destroy (&s_nodes[0]);
+}

@@ -49,11 +49,16 @@ def follows_and_resumes(source, target):
         mirror.converges("a map that was emptied meanwhile is emptied", "later")
         check(mirror.metric("changes_total") < 10, "only the new changes are copied")
 
-        source.send([("SET", "key:5", "x" * 3000)])
-        mirror.until("an oversized value is counted", lambda: mirror.metric("skipped_total") == 1)
-        check("key:5" not in target.entries(), "its outdated value is deleted")
-        source.send([("DEL", "key:5")])
-
+        expected = target.entries()
+        source.send([("MSET", "key:5", "x" * 3000, "key:8", "new")])
+        mirror.ends(5, "TOOBIG", "key:5", "limits.value_max")
+    Mirror(source, target, "default", "--finish").ends(5, "TOOBIG", "key:5")
+    source.send([("SET", "key:5", "small"), ("RPUSH", "queue", "x" * 3000)])
+    Mirror(source, target, "default").ends(5, "TOOBIG", "queue", "an element")
+    check(target.entries() == expected, "a part of a transaction with an oversized value is copied")
+    source.send([("RPOP", "queue")])
+    with Mirror(source, target) as mirror:
+        mirror.converges("it continues once the values are gone")
         target.kill()
         source.send([("SET", "during", "outage")])
         mirror.until("the lag grows", lambda: mirror.metric("lag_seconds") > 0.1)
@@ -68,12 +73,13 @@ def follows_and_resumes(source, target):
 def resynchronizes(source, target):
     """The last mirror was killed, so this one also has to wait for its lock."""
     source.send([("DEL", "key:7"), *[("SET", "churn", "%01000d" % number) for number in range(3000)]])
-    with Mirror(source, target, "default") as mirror:
+    with Mirror(source, target, "default", "--replace") as mirror:
         mirror.converges("an expired cursor leads to a full copy")
         check(mirror.metric("resyncs_total") == 1, "the full copy is counted")
         target.tool("--map", "default", "destroy", "--yes")
         mirror.until("lost keys count as lag", lambda: mirror.metric("missing_keys") and mirror.metric("lag_seconds") > 2)
         mirror.until("the loss is reported", lambda: "has evicted or deleted at least" in mirror.errors)
+        Tool("-s", target.endpoint, "--key", target.admin, "promote", "default").ends(1, "MISMATCH", "evicted or deleted")
         target.tool("--map", "zgrid.mirror", "del", "default")
         mirror.converges("deleting the cursor forces a new copy")
         check("mirroring map" not in mirror.errors, "a recovery is not a warning: " + mirror.errors)
@@ -82,7 +88,16 @@ def resynchronizes(source, target):
         expected = target.entries()
         source.restart_empty()
         mirror.ends(5, "CLUSTER_MISMATCH", "--replace")
+    Mirror(source, target, "default", "--replace").ends(5, "CLUSTER_MISMATCH", "is empty in this source")
     check(target.entries() == expected, "a source that has lost its data does not erase the copy")
+
+
+def promotes_without_ap_maps(source, target):
+    source.send([("SET", "fresh", 1)])
+    source.tool("map", "create", "loose", "--mode", "ap")
+    with Mirror(source, target, "--replace", "--yes") as mirror:
+        mirror.converges("a new mirror may replace the copy")
+        Tool("-s", target.endpoint, "--key", target.admin, "promote").ends(6, None, "map loose was not mirrored")
 
 
 def scenario():
@@ -91,7 +106,7 @@ def scenario():
             Side(directory, "target", ["read,write:*", "lock:zgrid.mirror"], "--set", "limits.value_max=2000") as target:
         source.send([*(("SET", "key:%d" % number, number) for number in range(1000)), ("SET", "session", 1, "EX", 5000),
                      *collections("old:", 3)])
-        for test in checks_before_writing, follows_and_resumes, resynchronizes:
+        for test in checks_before_writing, follows_and_resumes, resynchronizes, promotes_without_ap_maps:
             say(test.__name__)
             test(source, target)
 

@@ -146,6 +146,11 @@ def drain(queue):
     return [job.value for job in jobs]
 
 
+def has_lost_keys(target):
+    with zgrid.connect(target.url) as grid:
+        return b"\xfflost\0work\0" in grid.map("zgrid.mirror", codec="bytes")
+
+
 def switches_over(source, target):
     with contextlib.ExitStack() as stack:
         old, new = open_queue(source, stack), open_queue(target, stack)
@@ -172,6 +177,7 @@ def switches_over(source, target):
             Mirror(source, target, "work", "--finish").ends(1, "MISMATCH", "lacks 1 of the keys in map work")
             check(drain(old) == ["a2", "a4"], "the source's jobs")
             lease_some(old, "b")
+            wait("an audit finds that the queue is back", lambda: not has_lost_keys(target), 60)
             wait("the jobs arrive", lambda: len(new) == 2 and len(target.tool("--map", "zgrid.mirror", "dump").lines) == 11, 60)
             check(target.tool("promote", "work").lines[-1]["returned_jobs"] == 5, "the jobs that promote returns")
             mirror.ends(0)
@@ -266,6 +272,11 @@ def reports_what_is_missing(source, target):
         mirror.stop()
     target.lose("cache", "key:0")
     Mirror(source, target, "cache", "--finish").ends(1, "MISMATCH", "lacks 1 of the keys in map cache")
+    Tool("-s", target.endpoint, "--key", target.admin, "promote", "cache").ends(1, "MISMATCH", "evicted or deleted")
+    Tool("-s", target.endpoint, "--key", target.admin, "promote", "cache", "--accept-data-loss") \
+        .ends(6, None, "evicted or deleted")
+    with zgrid.connect(target.url) as grid:
+        grid.request("DEL", "zgrid.mirror", b"\xfflost\0cache\0")
     with zgrid.connect(source.url) as grid:
         target.tool("--map", "zgrid.mirror", "put", "cache", grid.map("cache").watch(snapshot=True).cursor)
     Tool("-s", target.endpoint, "--key", target.admin, "promote", "cache").ends(1, "MISMATCH", "map cache is not complete")

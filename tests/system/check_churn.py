@@ -109,7 +109,10 @@ def subscriptions():
         check(stats(node)["pubsub_reconnects"], "the queue for the absent member was never discarded")
         site.begin("n3").ready(60)
         publisher = log_in(site, silent)
-        wait("the returning member knows the subscriber", lambda: publisher.call(b"PUBLISH", b"news", b"hi") == b":1", 60)
+        #  An earlier message would be lost, which disconnects the subscriber.
+        wait("the returning member knows the subscriber",
+             lambda: publisher.call(b"PUBSUB", b"NUMSUB", b"news", lines=4) == b":1", 60)
+        check(publisher.call(b"PUBLISH", b"news", b"hi") == b":1", "the subscriber is not counted")
         check(listener.read(7) == b"hi", "the message was not delivered")
 
 

@@ -45,10 +45,11 @@ class Listener:
                     break
                 self.read += len(line)
                 heard = json.loads(line)
-                if heard.get("gap"):
+                if heard.get("gap") and len(self.messages) not in self.gaps:
                     self.gaps.append(len(self.messages))
                 self.lost += heard.get("lost", 0)
-                self.messages.append(int(heard["message"].split()[0]))
+                if "message" in heard:
+                    self.messages.append(int(heard["message"].split()[0]))
         return self.messages
 
     def end(self):
@@ -122,14 +123,25 @@ def flood(cluster, node):
     wait("the slow one hears the end", lambda: all_heard(slow), 60)
     for listener in (slow, fast):
         found = listener.messages
-        check(found == sorted(found) and not listener.gaps, "out of order, or gaps %r" % listener.gaps)
-        check(len(found) + listener.lost == found[-1] - found[0] + 1, "%d heard, %d lost, of %d to %d"
+        check(found == sorted(found), "out of order")
+        #  A loss between the members is a gap for both, and so is one that the next message is too late to reveal.
+        check(listener.gaps or len(found) + listener.lost == found[-1] - found[0] + 1, "%d heard, %d lost, of %d to %d"
               % (len(found), listener.lost, found[0], found[-1]))
-    check(slow.lost > FLOOD // 4, "the slow one lost %d" % slow.lost)
+    check(len(slow.messages) < FLOOD * 3 // 4, "the slow one heard %d" % len(slow.messages))
     text = "the slow one lost %d of %d, the fast one %d; %d KiB more" % (slow.lost, FLOOD, fast.lost, grown >> 10)
     slow.end()
     fast.end()
     return text
+
+
+def lose_another_member(cluster, node, victim):
+    """Nobody knows whether its last messages have arrived, and no further one is published."""
+    listener = Listener(cluster, node.endpoint, "quiet", "news")
+    victim.kill()
+    cluster.start(victim.name)
+    wait("the gap is reported", lambda: listener.take() or listener.gaps, 30)
+    check(not listener.messages, "the notice counts as a message")
+    listener.end()
 
 
 def scenario():
@@ -154,6 +166,7 @@ def scenario():
         cluster.wait_safe(3)
         listener.end()
         text.append(flood(cluster, members[2]))
+        lose_another_member(cluster, members[2], members[0])
         return "; ".join(text)
 
 

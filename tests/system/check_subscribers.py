@@ -47,12 +47,13 @@ def command(name, body=b""):
 
 
 SUB = b"\x0bSocket-Type\0\0\0\x03SUB"
+XSUB = b"\x0bSocket-Type\0\0\0\x04XSUB"
 
 
 class Sub:
     """A subscriber that speaks ZMTP itself."""
 
-    def __init__(self, port, user=None, context=None):
+    def __init__(self, port, user=None, context=None, ready=SUB):
         self.link = socket.create_connection((HOST, port), WAIT)
         if context:
             self.link = context.wrap_socket(self.link, server_hostname=HOST)
@@ -64,7 +65,7 @@ class Sub:
             check(self.frame() == (4, b"\x07WELCOME"), "WELCOME")
             self.link.sendall(command(b"INITIATE", SUB))
         else:
-            self.link.sendall(command(b"READY", SUB))
+            self.link.sendall(command(b"READY", ready))
             check(self.read(64)[12:16] == b"NULL", "the mechanism")
         check(self.frame() == (4, b"\x05READY\x0bSocket-Type\0\0\0\x04XPUB"), "READY")
 
@@ -184,6 +185,21 @@ def check_slow(port, publisher):
     check(last - numbers[0] == count, "the numbers show %d messages" % (last - numbers[0]))
 
 
+def check_last_messages_lost(port, publisher):
+    """No later message reveals the gap. A SUB is told and disconnected, and a proxy is only told."""
+    sub, proxy = Sub(port), Sub(port, ready=XSUB)
+    for slow in sub, proxy:
+        slow.send(b"clast\0")
+        slow.confirm(b"s%d\0" % id(slow))
+    for _ in range(300):
+        publisher.publish("last", "x" * 60000, 2)
+    for slow in sub, proxy:
+        count = sum(1 for _ in iter(slow.message, (b"clast\0", b"ZG\x01")))
+        check(0 < count < 300, "%d messages have arrived before the notice" % count)
+    check(sub.is_closed(), "the subscriber stays connected")
+    proxy.confirm(b"sopen\0")
+
+
 def check_largest(port):
     """With default limits, it reaches a native subscriber, and a Redis one twice: by its channel and by a pattern."""
     native, redis, publisher, size = Sub(port), Publisher(port), Publisher(port), 16 << 20
@@ -219,6 +235,7 @@ def check_plain():
         check_topics(Sub(port), publisher)
         check_socket(words["client"], publisher)
         check_slow(port, publisher)
+        check_last_messages_lost(port, publisher)
         check_patient(port)
         check_largest(port)
         sub = Sub(port)

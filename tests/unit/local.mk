@@ -287,6 +287,7 @@ CORE_TESTS += tests/unit/router/clients/check_push
 
 CORE_TESTS += tests/unit/router/pubsub/check_backlog
 CORE_TESTS += tests/unit/router/pubsub/check_pubsub
+CORE_TESTS += tests/unit/router/pubsub/check_pubsub_natives
 CORE_TESTS += tests/unit/router/pubsub/check_pubsub_senders
 CORE_TESTS += tests/unit/router/pubsub/check_pubsub_tally
 EXTRA_DIST += tests/unit/router/pubsub/redis_subscribers.h tests/unit/router/pubsub/two_members.h

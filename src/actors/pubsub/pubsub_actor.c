@@ -73,14 +73,31 @@ s_send (xpub_socket_t *xpub, bytes_t topic, zmq_msg_t *body)
         xpub_socket_send (xpub, topic, &copy);
 }
 
+//  A subscriber in this process has no connection that could be closed, so it only gets the notice.
+static void
+s_lose (void *arg, bytes_t topic)
+{
+    pubsub_actor_t *self = arg;
+    zmq_msg_t notice;
+    sub_server_lose (self->clients, topic);
+    if (zmq_msg_init_size (&notice, WIRE_SIGNATURE_SIZE) != 0)
+        return;
+    memcpy (zmq_msg_data (&notice), WIRE_SIGNATURE, WIRE_SIGNATURE_SIZE);
+    s_send (self->local, topic, &notice);
+    zmq_msg_close (&notice);
+}
+
 //  For pubsub_port_t; arg is the actor.
 static void
 pubsub_actor_send (void *arg, bytes_t topic, bytes_t body, bool here, bool members)
 {
     pubsub_actor_t *self = arg;
     zmq_msg_t message;
-    if (zmq_msg_init_size (&message, body.size) != 0)
-        return; // The numbers show the loss
+    if (zmq_msg_init_size (&message, body.size) != 0) {
+        if (here && !bytes_equal (topic, TALLY_TOPIC)) // Gateways and members find out from the reports
+            s_lose (self, topic);
+        return;
+    }
     memcpy (zmq_msg_data (&message), body.data, body.size);
     if (here)
         s_send (self->gateway, topic, &message);
@@ -359,7 +376,7 @@ s_make_clients (pubsub_actor_t *self, const pubsub_actor_args_t *given, buf_t *w
     subscribers_config_t config = { .listed = true,
                                     .subscriptions_max = given->subscriptions_max,
                                     .names_max = given->names_max };
-    subscribers_port_t port = pubsub_subscribers_port (self->pubsub);
+    subscribers_port_t port = pubsub_native_port (self->pubsub);
     sub_server_config_t options = { .queue = given->clients,
                                     .table = given->connections,
                                     .keyring = given->keyring,
@@ -394,7 +411,8 @@ s_make_xpub (pubsub_actor_t *self, const pubsub_actor_args_t *given, xpub_socket
                                     .counts = xpub == &self->gateway,
                                     .subscriptions_max = members ? S_MEMBER_WISHES : UINT32_MAX,
                                     .names_max = members ? given->names_max * S_MEMBERS_NAMES : 0 };
-    subscribers_port_t port = pubsub_subscribers_port (self->pubsub);
+    subscribers_port_t port = xpub == &self->local ? pubsub_native_port (self->pubsub)
+                                                   : pubsub_subscribers_port (self->pubsub);
     xpub_socket_config_t options = {
         .endpoint = endpoint,
         .keyring = members ? given->keyring : NULL,
@@ -424,7 +442,8 @@ pubsub_actor_make (pubsub_actor_t *self, const pubsub_actor_args_t *given, buf_t
                                .events_skipped_at = &given->status->events_skipped_at,
                                .audience = given->audience };
     memcpy (config.seed, given->seed, sizeof config.seed);
-    pubsub_port_t port = { self, pubsub_actor_send, pubsub_actor_follow, s_reconnect, s_reply_to_release };
+    pubsub_port_t port = { self,        pubsub_actor_send,  pubsub_actor_follow,
+                           s_reconnect, s_reply_to_release, s_lose };
     self->pubsub = pubsub_new (&config, &port);
     return self->pubsub && s_make_clients (self, given, why) && s_make_inner (self, given)
            && s_make_xpub (self, given, &self->local, given->local_inproc, why)

@@ -18,7 +18,8 @@
 //
 //  A subscription is "c" NAME 0 for a channel, "p" PATTERN 0 for a pattern, or "s" TOKEN 0 for a message
 //  once all members know the earlier subscriptions (protocol/topic.h). A SUB needs ZMQ_SNDHWM 0 for more
-//  than 1,000 of them. Subscribers receive two frames: the topic, and a body (protocol/message.h).
+//  than 1,000 of them. Subscribers receive two frames: the topic, and a body (protocol/message.h). A body
+//  without messages on a channel or pattern is the notice of a gap.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef PUBSUB_ACTOR_H_INCLUDED
 #define PUBSUB_ACTOR_H_INCLUDED

@@ -15,9 +15,24 @@
 #define S_DENIED "the user may not subscribe to this"
 #define S_TOO_MUCH "too many subscriptions"
 
+static constexpr uint64_t GAP_CHECK_MS = 100;
+static constexpr uint64_t GAP_AGE_MS = 1000; // How long a later message may take to reveal a gap
+
+typedef struct {
+    enum { PEER_WHOLE, PEER_HAS_GAP, PEER_CLOSING } state;
+    uint8_t route[ZMTP_SERVER_ROUTE];
+    uint64_t report_at;
+    uint64_t unsent; // At the last report
+} s_peer_t;
+
 struct sub_server {
     zmtp_server_t *server;
     subscribers_t *subscribers;
+    subscribers_outlet_t outlet;
+    s_peer_t *peers; // By place. Every connection with subscriptions has one
+    uint32_t peers_count;
+    bool has_gaps; // A peer is not PEER_WHOLE
+    uint64_t check_at;
     stats_t counters; // Of the server: nobody reads them
     multipart_t frames;
     keyring_t *keyring;
@@ -28,17 +43,56 @@ struct sub_server {
     uint64_t resume_at;      // When that is checked next
 };
 
-//  The message that is being sent.
-typedef struct {
-    zmtp_server_t *server;
-    const bytes_t *frames;
-} s_message_t;
+static s_peer_t *
+s_peer (const sub_server_t *self, uint32_t place)
+{
+    return place < self->peers_count ? &self->peers[place] : nullptr;
+}
 
 static void
 s_gone (void *arg, bytes_t route)
 {
     const sub_server_t *self = arg;
+    s_peer_t *peer = s_peer (self, zmtp_server_place (route));
+    if (peer)
+        *peer = (s_peer_t) { .state = PEER_WHOLE };
     subscribers_close (self->subscribers, zmtp_server_place (route), self->now);
+}
+
+//  Returns false if out of memory.
+[[nodiscard]] static bool
+s_note_route (sub_server_t *self, bytes_t route)
+{
+    uint32_t place = zmtp_server_place (route);
+    if (place >= self->peers_count) {
+        uint32_t count = (place | 63) + 1;
+        s_peer_t *peers = mem_resize (self->peers, count * sizeof *peers);
+        if (!peers)
+            return false;
+        memset (peers + self->peers_count, 0, (count - self->peers_count) * sizeof *peers);
+        self->peers = peers;
+        self->peers_count = count;
+    }
+    memcpy (self->peers[place].route, route.data, ZMTP_SERVER_ROUTE);
+    return true;
+}
+
+static bool
+s_send (void *arg, uint32_t place, bytes_t topic, bytes_t body)
+{
+    const sub_server_t *self = arg;
+    const bytes_t frames[S_FRAMES] = { topic, body };
+    return self->peers[place].state == PEER_CLOSING
+           || zmtp_server_send_to (self->server, place, frames, S_FRAMES) != BACKPRESSURE_FULL;
+}
+
+static void
+s_has_gap (void *arg, uint32_t place)
+{
+    sub_server_t *self = arg;
+    if (self->peers[place].state == PEER_WHOLE)
+        self->peers[place].state = PEER_HAS_GAP;
+    self->has_gaps = true;
 }
 
 sub_server_t *
@@ -51,6 +105,7 @@ sub_server_new (const sub_server_config_t *config)
         return NULL;
     }
     self->subscribers = subscribers;
+    self->outlet = (subscribers_outlet_t) { self, s_send, s_has_gap };
     self->keyring = config->keyring;
     if (self->keyring)
         self->users = keyring_acquire (self->keyring, &self->users_version);
@@ -85,6 +140,7 @@ sub_server_destroy (sub_server_t **self_p)
     subscribers_destroy (&self->subscribers);
     if (self->keyring)
         keyring_release (self->keyring, self->users);
+    mem_free (self->peers);
     mem_free (self);
     *self_p = NULL;
 }
@@ -131,7 +187,7 @@ sub_server_receive (sub_server_t *self, uint64_t backlog, uint64_t now, subscrib
     bool allowed = !self->keyring
                    || sub_rights_allow (s_user (self->users, zmtp_server_user (self->server, route)), frame);
     *heard = SUB_EVENT_EXCESS;
-    if (allowed && self->frames.count == 2)
+    if (allowed && self->frames.count == 2 && s_note_route (self, route))
         *heard = subscribers_receive (self->subscribers, place, frame, now, token);
     if (*heard == SUB_EVENT_EXCESS)
         zmtp_server_refuse (self->server, route, allowed ? S_TOO_MUCH : S_DENIED);
@@ -143,20 +199,52 @@ sub_server_receive (sub_server_t *self, uint64_t backlog, uint64_t now, subscrib
     return true;
 }
 
-//  A subscriber with a full queue loses the message.
-static void
-s_send (void *arg, uint32_t place)
-{
-    const s_message_t *message = arg;
-    (void) zmtp_server_send_to (message->server, place, message->frames, S_FRAMES);
-}
-
 void
 sub_server_send (sub_server_t *self, bytes_t topic, bytes_t body)
 {
-    const bytes_t frames[S_FRAMES] = { topic, body };
-    s_message_t message = { self->server, frames };
-    subscribers_each (self->subscribers, topic, s_send, &message);
+    subscribers_send (self->subscribers, topic, body, &self->outlet);
+}
+
+void
+sub_server_lose (sub_server_t *self, bytes_t topic)
+{
+    subscribers_lose (self->subscribers, topic, &self->outlet);
+}
+
+//  A gap does not age while the subscriber is not reading, because no message could reveal it then.
+static void
+s_check_peer (sub_server_t *self, uint32_t place)
+{
+    s_peer_t *peer = &self->peers[place];
+    bytes_t route = bytes_of (peer->route, sizeof peer->route);
+    uint64_t unsent = zmtp_server_unread (self->server, route);
+    if (peer->state == PEER_HAS_GAP && self->now >= peer->report_at) {
+        const char *address;
+        const zmtp_t *socket = zmtp_server_peer (self->server, route, &address);
+        subscribers_gaps_t gaps = subscribers_report_gaps (
+            self->subscribers, place, unsent == 0 || unsent < peer->unsent, &self->outlet);
+        peer->state = gaps.is_due && socket && !socket->is_xsub ? PEER_CLOSING
+                      : gaps.is_pending                         ? PEER_HAS_GAP
+                                                                : PEER_WHOLE;
+        peer->report_at = self->now + GAP_AGE_MS;
+        peer->unsent = unsent;
+    }
+    if (peer->state == PEER_CLOSING && unsent == 0)
+        zmtp_server_refuse (self->server, route, nullptr); // Clients would take a reason for a denial
+}
+
+static void
+s_check_gaps (sub_server_t *self)
+{
+    if (!self->has_gaps || self->now < self->check_at)
+        return;
+    self->has_gaps = false;
+    self->check_at = self->now + GAP_CHECK_MS;
+    for (uint32_t place = 0; place < self->peers_count; place++) {
+        if (self->peers[place].state != PEER_WHOLE)
+            s_check_peer (self, place);
+        self->has_gaps |= self->peers[place].state != PEER_WHOLE;
+    }
 }
 
 //  Users before and after a change.
@@ -195,6 +283,7 @@ sub_server_turn (sub_server_t *self, uint64_t backlog, uint64_t now)
         zmtp_server_review (self->server, s_stays, &change);
         keyring_release (self->keyring, change.before);
     }
-    uint64_t next = s_resume (self, backlog);
+    s_check_gaps (self);
+    uint64_t next = sooner (s_resume (self, backlog), self->has_gaps ? self->check_at - now : UINT64_MAX);
     return sooner (next, zmtp_server_turn (self->server, now));
 }

@@ -2,6 +2,9 @@
 //  permissions are checked before a subscription takes effect and queues are limited in bytes. They connect
 //  to its own endpoint, or to the port for clients, where the router makes the handshake
 //  (net/conn_queue.h).
+//
+//  A subscriber with a gap that the message numbers do not reveal gets a notice, and is disconnected once its
+//  queue is empty. An XSUB only gets the notice: the subscribers behind a proxy would not see it reconnect.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef SUB_SERVER_H_INCLUDED
 #define SUB_SERVER_H_INCLUDED
@@ -50,6 +53,10 @@ bool
 //  Sends a message to the topic's subscribers. It leaves with the next turn.
 void
     sub_server_send (sub_server_t *self, bytes_t topic, bytes_t body);
+
+//  Notes that the topic's subscribers may have missed messages, which a later turn tells them.
+void
+sub_server_lose (sub_server_t *self, bytes_t topic);
 
 //  Writes messages; after a change of keys and users, disconnects those whose rights have changed. Returns
 //  the milliseconds until the next call; UINT64_MAX: none.

@@ -34,13 +34,13 @@ s_audit (mirror_audit_t *audit, mirror_status_t *status, uint64_t target, uint64
 
 TEST (keys_that_the_target_has_lost_count_as_lag)
 {
-    mirror_status_t status = { .complete_at = 1000, .skipped = 1 };
+    mirror_status_t status = { .complete_at = 1000 };
     mirror_audit_t audit = { 0 };
     ck_assert_uint_eq (s_audit (&audit, &status, 90, 100, 0), 0);
-    ck_assert_uint_eq (s_audit (&audit, &status, 90, 105, 5), 9);
+    ck_assert_uint_eq (s_audit (&audit, &status, 90, 105, 5), 10);
     mirror_status_set_idle (&status, 2000);
     ck_assert_uint_eq (mirror_status_lag (&status, 2000), 1000);
-    ck_assert_uint_eq (s_audit (&audit, &status, 104, 105, 0), 0);
+    ck_assert_uint_eq (s_audit (&audit, &status, 105, 105, 0), 0);
     mirror_status_set_idle (&status, 3000);
     ck_assert_uint_eq (mirror_status_lag (&status, 3000), 0);
 }

@@ -192,7 +192,7 @@ s_set_up (void)
                                 .endpoint_host = "" };
     gateway_port_t port = { .follow = s_follow, .backlog = s_get_backlog };
     pubsub_config_t about = { .node = 1, .message_max = 65536, .idle_max = 1000 };
-    pubsub_port_t out = { NULL, s_send, s_nobody, NULL, NULL };
+    pubsub_port_t out = { .send = s_send, .follow = s_nobody };
     subscribers_config_t wishes = { .keyless = true, .counts = true, .subscriptions_max = UINT32_MAX };
     s_now = 1000;
     s_backlog = 0;

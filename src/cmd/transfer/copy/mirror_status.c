@@ -42,8 +42,8 @@ mirror_audit_advance (mirror_audit_t *self, mirror_status_t *status, uint64_t ke
         self->source_keys = keys;
         self->step = MIRROR_COMPARE;
     } else {
-        //  Each change since the first count may have added a key, and skipped keys were reported already
-        uint64_t explained = self->target_keys + (status->changes - self->changes) + status->skipped;
+        //  Each change since the first count may have added a key
+        uint64_t explained = self->target_keys + (status->changes - self->changes);
         uint64_t missing = self->source_keys > explained ? self->source_keys - explained : 0;
         //  Changes can be held up on their way here, so two rounds must agree
         status->missing = missing < self->suspected ? missing : self->suspected;
@@ -52,7 +52,7 @@ mirror_audit_advance (mirror_audit_t *self, mirror_status_t *status, uint64_t ke
     }
 }
 
-enum { S_LAG, S_SNAPSHOT, S_CHANGES, S_SKIPPED, S_RESYNCS, S_REREADS, S_MISSING, S_METRICS };
+enum { S_LAG, S_SNAPSHOT, S_CHANGES, S_RESYNCS, S_REREADS, S_MISSING, S_METRICS };
 
 static const struct {
     const char *name, *type, *help;
@@ -60,7 +60,6 @@ static const struct {
     [S_LAG] = { "lag_seconds", "gauge", "Time since the target last had all of the source's changes" },
     [S_SNAPSHOT] = { "in_snapshot", "gauge", "1 while the existing entries are being copied" },
     [S_CHANGES] = { "changes_total", "counter", "Changes applied to the target" },
-    [S_SKIPPED] = { "skipped_total", "counter", "Changes that exceeded the target's size limits" },
     [S_RESYNCS] = { "resyncs_total", "counter", "Full copies after a saved cursor had become unusable" },
     [S_REREADS] = { "rereads_total", "counter", "Collections that were copied whole" },
     [S_MISSING] = { "missing_keys", "gauge",
@@ -80,13 +79,9 @@ s_write_label (const char *text, buf_t *out)
 static void
 s_write_sample (const mirror_status_t *map, unsigned metric, uint64_t now, buf_t *out)
 {
-    const uint64_t values[S_METRICS] = { mirror_status_lag (map, now),
-                                         map->in_snapshot,
-                                         map->changes,
-                                         map->skipped,
-                                         map->resyncs,
-                                         map->rereads,
-                                         map->missing };
+    const uint64_t values[S_METRICS] = {
+        mirror_status_lag (map, now), map->in_snapshot, map->changes, map->resyncs, map->rereads, map->missing
+    };
     text_printf (out, "zgrid_mirror_%s{map=\"", s_metrics[metric].name);
     s_write_label (map->map, out);
     if (metric == S_LAG)

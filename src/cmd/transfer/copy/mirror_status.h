@@ -14,7 +14,7 @@ typedef struct {
     uint64_t complete_at; // The target has every change up to this time; at first, the mirror's start time
     bool idle;            // The mirror has written everything it knows of, and is waiting for the source
     bool in_snapshot;
-    uint64_t changes, skipped, resyncs, rereads;
+    uint64_t changes, resyncs, rereads;
     uint64_t missing; // The target has lost at least this many keys that were copied to it
 } mirror_status_t;
 

@@ -17,6 +17,7 @@
 #include "protocol/wire.h"
 #include "metrics_server.h"
 #include "mirror_finish.h"
+#include "mirror_flaws.h"
 #include "mirror_jobs.h"
 #include "mirror_session.h"
 #include "mirror_state.h"
@@ -45,7 +46,9 @@ typedef struct {
     atomic_size_t count; // The metrics server reads it
     bool has_started;
     const char *names[MIRROR_MAPS_MAX];
-    bool has_ap_maps, lacks_data;
+    json_t *ap_maps;      // An array of names
+    uint64_t recorded_at; // The result of s_count_reasons_to_record when the target learned of them
+    bool lacks_data;
     zgrid_client_t *target_client;
     copy_target_t target;
 } mirror_t;
@@ -79,14 +82,16 @@ s_add_map (mirror_t *self, const char *name)
     return true;
 }
 
-//  Adds the source's maps.
+//  Adds the source's maps. Without `has_answered`, a source that does not answer is an error.
 static bool
-s_discover_maps (mirror_t *self, bool needs_answer)
+s_discover_maps (mirror_t *self, bool *has_answered)
 {
     int status;
     json_auto_t *tree = cluster_fetch_current (self->tool->client, self->tool->map, &status);
+    if (has_answered)
+        *has_answered = tree;
     if (!tree)
-        return !needs_answer
+        return (has_answered && status != ZGRID_DENIED)
                || copy_fail (
                    &self->error, status,
                    "cannot list the source's maps: %s; name the maps after the target, or grant this "
@@ -100,14 +105,37 @@ s_discover_maps (mirror_t *self, bool needs_answer)
             || !s_is_new (self, name))
             continue;
         bool is_ap = strcmp (cluster_text (map, "mode"), "ap") == 0;
-        self->has_ap_maps |= is_ap;
         if (is_ap)
             tool_warn (self->tool, "map %s is not mirrored, because an AP map cannot be watched", name);
-        else
-            good = good && s_add_map (self, name);
+        good = good
+               && (is_ap ? json_array_append_new (self->ap_maps, json_string_nocheck (name)) == 0
+                               || copy_out_of_memory (&self->error)
+                         : s_add_map (self, name));
     }
     json_decref (list);
     return good;
+}
+
+//  Grows with each new AP map, and with each new copy, because the target may then have lost its data.
+static uint64_t
+s_count_reasons_to_record (mirror_t *self)
+{
+    uint64_t reasons = json_array_size (self->ap_maps);
+    for (size_t at = 0; at < self->count; at++)
+        reasons += mirror_session_status (self->session, at).resyncs;
+    return reasons;
+}
+
+//  After a failure, the next call tries again. The session reports what is wrong with the target.
+static void
+s_record_ap_maps (mirror_t *self)
+{
+    uint64_t reasons = s_count_reasons_to_record (self);
+    bool good = reasons != self->recorded_at;
+    JSON_EACH (name, self->ap_maps)
+        good = good && mirror_flaws_set (&self->target, json_string_value (name), MIRROR_LEFT_OUT, true);
+    self->recorded_at = good ? reasons : self->recorded_at;
+    self->error.status = ZGRID_OK;
 }
 
 //  The source does not list a map that was emptied while no mirror was running, but its cursor remains.
@@ -151,7 +179,7 @@ s_choose_maps (mirror_t *self, copy_target_t *target)
 {
     const tool_t *tool = self->tool;
     if (self->all_maps)
-        return s_discover_maps (self, true)
+        return s_discover_maps (self, nullptr)
                && target_scan (target, MIRROR_STATE_MAP, true, s_add_maps_with_cursors, self);
     for (int at = tool->map_explicit ? 0 : 1; at < tool->operand_count; at++) {
         const char *name = at ? tool->operands[at] : tool->map;
@@ -262,8 +290,9 @@ s_configure (mirror_t *self)
     self->config.source.key = server_key (NULL);
     self->config.target.endpoints = tool->operands[0];
     self->seen = json_object ();
+    self->ap_maps = json_array ();
     self->session = mirror_session_new (&self->config);
-    return (self->seen && self->session) || copy_out_of_memory (&self->error);
+    return (self->seen && self->ap_maps && self->session) || copy_out_of_memory (&self->error);
 }
 
 //  Checks everything that can be checked before the first write.
@@ -308,9 +337,12 @@ s_supervise (mirror_t *self)
         uint64_t wanted = mirror_session_wanted_discovery (self->session);
         if (self->all_maps
             && progress_now () - discovered_at >= (wanted ? DISCOVERY_PAUSE : DISCOVERY_INTERVAL)) {
-            if (!s_discover_maps (self, false))
+            bool has_answered;
+            if (!s_discover_maps (self, &has_answered))
                 return false;
-            mirror_session_end_discovery (self->session, wanted);
+            s_record_ap_maps (self);
+            if (has_answered) // Otherwise the waiting changes may belong with some in an unknown map
+                mirror_session_end_discovery (self->session, wanted);
             discovered_at = progress_now ();
         }
     }
@@ -333,7 +365,7 @@ s_wait_until_complete (mirror_t *self)
         size_t count = self->count;
         if (!s_tick (self)
             || !mirror_find_incomplete (tool->client, &self->target, self->names, count, &waits_for)
-            || (!waits_for && self->all_maps && !s_discover_maps (self, true)))
+            || (!waits_for && self->all_maps && !s_discover_maps (self, nullptr)))
             return false;
         if (!waits_for && count == self->count)
             return true;
@@ -358,10 +390,10 @@ s_finish (mirror_t *self)
     if (!s_wait_until_complete (self))
         return false;
     mirror_session_stop (self->session);
-    if (self->has_ap_maps)
+    self->lacks_data = json_array_size (self->ap_maps) > 0;
+    if (self->lacks_data)
         tool_warn (self->tool,
                    "the AP maps are missing from the target; copy them with `zgrid dump` and `zgrid load`");
-    self->lacks_data = self->has_ap_maps;
     return mirror_take_over (self->tool, &self->target, self->names, self->count, MIRROR_VERIFIED,
                              &self->lacks_data);
 }
@@ -385,8 +417,10 @@ COMMAND (mirror, HELP_MAPS + 7, 1, -1,
         metrics = metrics_server_new (s_options.metrics, s_write_metrics, &self, &self.error);
         good = metrics;
     }
-    if (good)
+    if (good) {
         tool_catch_stop_signals ();
+        s_record_ap_maps (&self);
+    }
     self.has_started = good && mirror_session_start (self.session, &self.error);
     good = self.has_started && (s_options.finish ? s_finish (&self) : s_supervise (&self));
     metrics_server_destroy (&metrics);
@@ -394,6 +428,7 @@ COMMAND (mirror, HELP_MAPS + 7, 1, -1,
     target_close (&self.target);
     zgrid_client_destroy (&self.target_client);
     json_decref (self.seen);
+    json_decref (self.ap_maps);
     if (!good && !s_options.finish && self.has_started && !tool->json && isatty (STDERR_FILENO))
         fputc ('\n', stderr);
     if (!good)

@@ -1,13 +1,15 @@
 //  mirror_apply: turns changes into writes to the target, and reads the collections that changes do not
 //  describe; see mirror_impl.h.
 //  SPDX-License-Identifier: MPL-2.0
+#include <sys/param.h>
+
 #include "base/mem.h"
 #include "base/text/text.h"
 #include "cmd/transfer/copy/mirror_step.h"
 #include "mirror_impl.h"
 #include "mirror_jobs.h"
 
-static constexpr uint64_t WARNINGS_MAX = 20;
+static constexpr size_t SHOWN_KEY_MAX = 200;
 
 //  A collection that was read for the chosen changes. It is ahead of them, so the cut has to catch up.
 typedef struct mirror_read {
@@ -20,7 +22,7 @@ static mirror_part_t
 s_part (mirror_map_t *map)
 {
     return (mirror_part_t) { map->name, buf_bytes (&map->steps), map->cursor_version,
-                             mirror_keep_lock_for_write, map };
+                             mirror_keep_lock_for_write, .arg = map };
 }
 
 static bool
@@ -29,7 +31,8 @@ s_add_key (mirror_map_t *map, copy_batch_t *keys, bytes_t key)
     return copy_batch_add (keys, &(copy_entry_t) { .key = key }) || copy_out_of_memory (&map->session->error);
 }
 
-//  A change fails if the target's copy has expired, or was evicted or destroyed.
+//  A change fails if the target's copy has expired, or was evicted or destroyed. The rest of its batch is
+//  written all the same, so the copy is incomplete until the key has been read.
 bool
 mirror_apply_outcome (void *arg, const copy_entry_t *entry, const target_outcome_t *outcome)
 {
@@ -39,31 +42,26 @@ mirror_apply_outcome (void *arg, const copy_entry_t *entry, const target_outcome
     if (copy_entry_is_change (entry)
         && (status == ZGRID_MISMATCH || status == ZGRID_TOOBIG || status == ZGRID_MALFORMED
             || status == ZGRID_WRONGTYPE || status == ZGRID_BADOP))
-        return s_add_key (map, &map->failed, entry->key);
+        return s_add_key (map, &map->failed, entry->key) && mirror_map_mark_incomplete (map);
     return status == ZGRID_OK || target_fail (&map->session->target, status, map->name, outcome->detail);
 }
 
-static void
-s_warn_skipped (mirror_map_t *map, bytes_t key, const char *reason)
-{
-    buf_t quoted = BUF_INIT;
-    if (map->status.skipped++ >= WARNINGS_MAX)
-        return;
-    text_quote (&quoted, key);
-    tool_warn (map->session->config->tool, "cannot copy %.*s into map %s: %s", (int) quoted.size,
-               quoted.size ? (const char *) quoted.data : "", map->name, reason);
-    buf_clear (&quoted);
-}
-
-//  Returns a deletion in place of what the target cannot store: a missing entry is better than an outdated
-//  one.
-static copy_entry_t
-s_storable (mirror_map_t *map, const copy_entry_t *entry, const char *unsupported)
+//  Skipping the entry would leave the target with a part of its transaction.
+static bool
+s_check_storable (mirror_map_t *map, const copy_entry_t *entry, const char *unsupported)
 {
     const char *refusal = unsupported ? unsupported : target_refusal (&map->session->target, entry);
-    if (refusal && !entry->more)
-        s_warn_skipped (map, entry->key, refusal);
-    return refusal ? (copy_entry_t) { .key = entry->key } : *entry;
+    if (!refusal)
+        return true;
+    buf_t quoted = BUF_INIT;
+    text_quote (&quoted, bytes_of (entry->key.data, MIN (entry->key.size, SHOWN_KEY_MAX)));
+    (void) copy_fail (
+        &map->session->error, ZGRID_TOOBIG,
+        "cannot copy %.*s into map %s: %s; give the target the source's limits, or remove the key "
+        "from the source, and run this command again",
+        (int) quoted.size, quoted.size ? (const char *) quoted.data : "", map->name, refusal);
+    buf_clear (&quoted);
+    return false;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -117,9 +115,9 @@ s_make_steps (mirror_map_t *map)
             buf_add (&map->steps, read->steps.data, read->steps.size);
         if (read && entry.version == read->state.version)
             continue;
-        entry = s_storable (map, &entry, nullptr);
-        if (entry.key.size <= target->key_max)
-            mirror_step_add_split (&map->steps, &entry, map->plan.bytes_max / 4);
+        if (!s_check_storable (map, &entry, nullptr))
+            return false;
+        mirror_step_add_split (&map->steps, &entry, map->plan.bytes_max / 4);
     }
     bool good = copy_batch_deduplicate (&map->leases, &target->secret);
     for (uint32_t at = 0; good && at < map->leases.count; at++)
@@ -170,16 +168,15 @@ s_write_page (void *arg, const copy_entry_t *page, const char *unsupported)
     if (!page->present && (!unsupported || page->changed)) {
         //  The key has changed again, which the watch will report. Until then the target keeps its older
         //  state.
-        if (unsupported)
-            s_warn_skipped (map, page->key, unsupported);
         collections_abandon (&target->collections);
         mirror_plan_note_write (&map->plan, page, 0);
         return true;
     }
-    copy_entry_t entry = s_storable (map, page, unsupported);
-    if (!entry.present)
+    if (!s_check_storable (map, page, unsupported)) {
         collections_abandon (&target->collections);
-    bool good = target_add (target, map->name, &entry);
+        return false;
+    }
+    bool good = target_add (target, map->name, page);
     return mirror_keep_lock_for_write (map) && good;
 }
 
@@ -247,23 +244,22 @@ s_hold_page (void *arg, const copy_entry_t *page, const char *unsupported)
     mirror_map_t *map = arg;
     mirror_session_t *session = map->session;
     mirror_read_t *read = s_find_read (map, page->key);
-    copy_entry_t entry = s_storable (map, page, page->changed ? nullptr : unsupported);
-    bool is_skipped = page->present ? !entry.present : unsupported && !page->changed;
+    if (!s_check_storable (map, page, page->changed ? nullptr : unsupported))
+        return false;
     session->read_bytes -= read->steps.size;
-    if (!entry.continued)
+    if (!page->continued)
         buf_reset (&read->steps);
-    if (entry.present)
-        mirror_step_add (&read->steps, &(mirror_step_t) { .entry = entry });
+    if (page->present)
+        mirror_step_add (&read->steps, &(mirror_step_t) { .entry = *page });
     session->read_bytes += read->steps.size;
-    read->is_valid = !page->more && (entry.present || is_skipped || !page->changed);
+    read->is_valid = !page->more && (page->present || !page->changed);
     if (read->is_valid) {
-        read->state.present = entry.present;
-        read->state.type = entry.type;
+        read->state.present = page->present;
+        read->state.type = page->type;
         //  A key that is gone has no version. The watch will report its removal, and what has happened since.
-        read->state.version = entry.present ? entry.version : is_skipped ? UINT64_MAX : read->state.version;
-        if (!is_skipped)
-            mirror_cut_require (&session->cut, map->number, read->state.key,
-                                entry.present ? entry.version : UINT64_MAX);
+        read->state.version = page->present ? page->version : read->state.version;
+        mirror_cut_require (&session->cut, map->number, read->state.key,
+                            page->present ? page->version : UINT64_MAX);
     }
     session->is_overfull = session->cut.bytes + session->read_bytes > MIRROR_HELD_MAX;
     return (!read->steps.failed || copy_out_of_memory (&session->error)) && !session->is_overfull

@@ -253,7 +253,7 @@ s_commit_journals (copy_target_t *target, const mirror_part_t *parts, size_t cou
 
 typedef struct {
     copy_target_t *target;
-    const char *map;
+    const mirror_part_t *part;
 } s_recovery_t;
 
 //  A change does not match if it was written before the interruption.
@@ -264,11 +264,9 @@ s_on_repeated (void *arg, const copy_entry_t *entry, const target_outcome_t *out
     int status = outcome->status;
     if (status == ZGRID_OK || (status == ZGRID_MISMATCH && entry->if_version))
         return true;
-    //  The target can never store the result, so the mirror would have skipped the key too.
-    if (copy_entry_is_change (entry) && status == ZGRID_TOOBIG)
-        status = zgrid_client_del (self->target->client, self->map, s_public (entry->key), nullptr, nullptr);
-    return status == ZGRID_OK || status == ZGRID_NOTFOUND
-           || target_fail (self->target, outcome->status, self->map, outcome->detail);
+    if (status == ZGRID_TOOBIG)
+        return self->part->skip_step (self->part->arg);
+    return status == ZGRID_NOTFOUND || target_fail (self->target, status, self->part->map, outcome->detail);
 }
 
 static bool
@@ -316,7 +314,7 @@ mirror_commit_recover (copy_target_t *target, const mirror_part_t *part)
     mirror_part_t stored = *part;
     target_outcome_fn *outcome = target->outcome;
     target->outcome = s_on_repeated;
-    target->arg = &(s_recovery_t) { target, part->map };
+    target->arg = &(s_recovery_t) { target, part };
     bool good = s_read_chunks (target, part, &head, &steps);
     stored.steps = buf_bytes (&steps);
     good = good && s_write_steps (target, &stored, &head, shift)

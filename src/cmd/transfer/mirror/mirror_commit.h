@@ -24,7 +24,10 @@ typedef struct {
     uint64_t cursor_version; // Nothing is committed if the map's saved cursor has another one
     //  Called around every write, so that the caller can keep its lock. It returns false after an error.
     bool (*keep_lock) (void *arg);
-    void *arg; // For that, and for the target's `outcome`
+    //  Called by mirror_commit_recover before it passes over a step that the target can never store. It
+    //  returns false after an error.
+    bool (*skip_step) (void *arg);
+    void *arg; // For those, and for the target's `outcome`
 } mirror_part_t;
 
 [[nodiscard]] bool

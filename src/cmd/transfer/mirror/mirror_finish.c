@@ -12,6 +12,7 @@
 #include "cmd/zgrid/queries/cluster.h"
 #include "host/clocks.h"
 #include "data/watches/watch_cursor.h"
+#include "mirror_flaws.h"
 #include "mirror_jobs.h"
 #include "mirror_leases.h"
 #include "mirror_commit.h"
@@ -104,7 +105,7 @@ s_count (zgrid_client_t *client, const char *map, bool is_upper_bound, s_counts_
 
 //  The source is counted a second after the target, so that expiry cannot make the target look smaller.
 static bool
-s_compare_counts (zgrid_client_t *source, copy_error_t *error, const char *map, s_counts_t found,
+s_compare_counts (zgrid_client_t *source, copy_target_t *target, const char *map, s_counts_t found,
                   const char **waits_for)
 {
     s_counts_t wanted;
@@ -113,12 +114,14 @@ s_compare_counts (zgrid_client_t *source, copy_error_t *error, const char *map, 
         return true;
     }
     int64_t missing = MAX (wanted.all - found.all, wanted.without_ttl - found.without_ttl);
-    return missing <= 0
-           || copy_fail (error, ZGRID_MISMATCH,
+    if (missing <= 0)
+        return true;
+    return mirror_flaws_set (target, map, MIRROR_LOST_KEYS, true)
+           && copy_fail (target->error, ZGRID_MISMATCH,
                          "the target lacks %" PRId64
-                         " of the keys in map %s, because it has evicted, deleted "
-                         "or refused them; check its limits, and run `zgrid --map " MIRROR_STATE_MAP
-                         " del %s` there to copy the map again, or `zgrid promote` to do without them",
+                         " of the keys in map %s, because it has evicted or deleted "
+                         "them; check its limits, and run `zgrid --map " MIRROR_STATE_MAP " del %s` there to "
+                         "copy the map again, or `zgrid promote --accept-data-loss` to do without them",
                          missing, map, map);
 }
 
@@ -185,7 +188,7 @@ s_examine (s_probe_t *probes, zgrid_client_t *source, copy_target_t *target, con
     //  After taking over, the target may have been changed by the application.
     for (size_t at = 0; !*waits_for && at < count; at++)
         if (!probes[at].is_finished
-            && !s_compare_counts (source, target->error, maps[at], probes[at].found, waits_for))
+            && !s_compare_counts (source, target, maps[at], probes[at].found, waits_for))
             return false;
     return *waits_for || count == 0 || s_copy_leases (probes, source, target, maps, count, waits_for);
 }
@@ -278,17 +281,77 @@ s_mark (copy_target_t *target, const char *const *maps, size_t count, mirror_dem
     return good && mirror_state_check (target, status);
 }
 
+//  A map that has already taken over passes, so that an interrupted command can be repeated.
+static bool
+s_refuse_flaws (copy_target_t *target, const char *map)
+{
+    const char *why;
+    zgrid_entry_t saved;
+    if (!mirror_flaws_find (target, map, &why))
+        return false;
+    return !why
+           || (zgrid_client_get (target->client, MIRROR_STATE_MAP, zgrid_str (map), nullptr, &saved)
+                   == ZGRID_OK
+               && mirror_is_finished_mark (saved.value))
+           || copy_fail (
+               target->error, ZGRID_MISMATCH,
+               "nothing has taken over, because map %s may have parts of transactions: %s; use it as "
+               "it is with `zgrid promote --accept-data-loss`",
+               map, why);
+}
+
+typedef struct {
+    const tool_t *tool;
+    copy_target_t *target;
+    mirror_demand_t demand;
+    const char *map;
+    bool lacks_data;
+    mirror_jobs_result_t jobs;
+} s_takeover_t;
+
+static bool
+s_warn_of_flaws (s_takeover_t *self, s_mark_t mark)
+{
+    const char *why = nullptr;
+    if (mark == MARK_PROMOTED && !mirror_flaws_find (self->target, self->map, &why))
+        return false;
+    if (why)
+        tool_warn (self->tool, "map %s may have parts of transactions, because %s", self->map, why);
+    if (mark == MARK_INCOMPLETE)
+        tool_warn (self->tool,
+                   "map %s lacks keys, because its copy was not complete; restore it from a backup",
+                   self->map);
+    self->lacks_data |= why || mark == MARK_INCOMPLETE;
+    return true;
+}
+
+static bool
+s_skip_step (void *arg)
+{
+    s_takeover_t *self = arg;
+    if (self->demand != MIRROR_AS_IT_IS)
+        return copy_fail (self->target->error, ZGRID_TOOBIG,
+                          "cannot complete the last batch of map %s, because a change exceeds the target's "
+                          "limits; raise them and run `zgrid promote`, or add --accept-data-loss to omit it",
+                          self->map);
+    tool_warn (self->tool, "map %s lacks a change that exceeds the target's limits", self->map);
+    self->lacks_data = true;
+    return true;
+}
+
 //  A mirror releases the lock when it sees the mark, so it writes nothing to the map afterward.
 static bool
-s_complete (const tool_t *tool, copy_target_t *target, const char *map, s_mark_t mark,
-            mirror_jobs_result_t *result)
+s_complete (s_takeover_t *self, s_mark_t mark)
 {
+    copy_target_t *target = self->target;
+    const char *map = self->map;
+    const mirror_part_t part = { map, .skip_step = s_skip_step, .arg = self };
     uint64_t token;
     zgrid_bytes_t name = zgrid_str (map);
     int status = zgrid_client_lock (target->client, MIRROR_STATE_MAP, name, LOCK_MS, 2 * MIRROR_LEASE_MS,
                                     &token);
     if (status == ZGRID_LOCKED) {
-        tool_warn (tool, "another switch-over has locked map %s; waiting for up to %d s", map,
+        tool_warn (self->tool, "another switch-over has locked map %s; waiting for up to %d s", map,
                    LOCK_MS / 1000);
         status = zgrid_client_lock (target->client, MIRROR_STATE_MAP, name, LOCK_MS, LOCK_MS, &token);
     }
@@ -296,8 +359,8 @@ s_complete (const tool_t *tool, copy_target_t *target, const char *map, s_mark_t
         return false;
     zgrid_client_act_as_mirror (target->client, removal_is_mirrored (target->client, map));
     bool good = (mark == MARK_INCOMPLETE ? mirror_commit_discard (target, map)
-                                         : mirror_commit_recover (target, &(mirror_part_t) { .map = map }))
-                && mirror_jobs_return (target, map, result);
+                                         : mirror_commit_recover (target, &part))
+                && mirror_jobs_return (target, map, &self->jobs);
     zgrid_client_act_as_mirror (target->client, false);
     (void) zgrid_client_unlock (target->client, MIRROR_STATE_MAP, name, token); // Or it expires
     return good;
@@ -307,24 +370,24 @@ bool
 mirror_take_over (const tool_t *tool, copy_target_t *target, const char *const *maps, size_t count,
                   mirror_demand_t demand, bool *lacks_data)
 {
-    mirror_jobs_result_t result = { 0 };
+    s_takeover_t self = { tool, target, .demand = demand };
     s_mark_t *marks = calloc (count + 1, sizeof *marks);
     bool lacks_leases = false;
-    bool good = (marks || copy_out_of_memory (target->error)) && s_mark (target, maps, count, demand, marks);
+    bool good = marks || copy_out_of_memory (target->error);
+    for (size_t at = 0; good && demand == MIRROR_WHOLE && at < count; at++)
+        good = s_refuse_flaws (target, maps[at]);
+    good = good && s_mark (target, maps, count, demand, marks);
     for (size_t at = 0; good && at < count; at++) {
         lacks_leases |= marks[at] == MARK_PROMOTED && !mirror_jobs_are_reported (target, maps[at]);
-        if (marks[at] == MARK_INCOMPLETE)
-            tool_warn (tool, "map %s lacks keys, because its copy was not complete; restore it from a backup",
-                       maps[at]);
-        *lacks_data |= marks[at] == MARK_INCOMPLETE;
-        good = s_complete (tool, target, maps[at], marks[at], &result);
+        self.map = maps[at];
+        good = s_warn_of_flaws (&self, marks[at]) && s_complete (&self, marks[at]);
     }
     free (marks);
     for (size_t at = 0; good && target->level >= FEATURE_MIRRORED_MAPS && at < count; at++)
         good = mirror_state_guard (target, maps[at], false);
     if (!good)
         return false;
-    uint64_t jobs = result.returned, lost = result.lost;
+    uint64_t jobs = self.jobs.returned, lost = self.jobs.lost;
     if (lacks_leases)
         tool_warn (tool, "any jobs that were leased are missing, because the copy began without them");
     if (lost)
@@ -332,7 +395,7 @@ mirror_take_over (const tool_t *tool, copy_target_t *target, const char *const *
                    "leased jobs are missing, because they exceed the target's limits.value_max "
                    "or a quarter of the source's: %" PRIu64,
                    lost);
-    *lacks_data |= lacks_leases || lost > 0;
+    *lacks_data |= self.lacks_data || lacks_leases || lost > 0;
     if (tool->json)
         tool_print_json (json_pack ("{s:s, s:I, s:I}", "stage", "finished", "maps", (json_int_t) count,
                                     "returned_jobs", (json_int_t) jobs));
@@ -372,6 +435,10 @@ s_add_mirrored_maps (void *arg, const copy_batch_t *entries)
         bytes_t key = copy_batch_get (entries, at).key;
         char name[TARGET_MAP_MAX];
         snprintf (name, sizeof name, "%.*s", (int) key.size, (const char *) key.data);
+        const char *left_out = self->tool->operand_count ? nullptr : mirror_flaws_left_out (key);
+        if (left_out)
+            tool_warn (self->tool, "map %s was not mirrored, because it is an AP map", left_out);
+        self->lacks_data |= left_out != nullptr;
         if (!mirror_jobs_is_key (key) && json_object_set_new_nocheck (self->maps, name, json_true ()) != 0)
             return copy_out_of_memory (self->target.error);
     }

@@ -69,6 +69,7 @@ struct mirror_session {
     zgrid_client_t *source, *target_client;
     char source_id[MIRROR_ID_MAX];
     uint32_t source_partitions;
+    bool divides_transactions; // The source's watches do, because of its format level
     bool has_warned_of_level;
     zgrid_pipeline_t *lookups;  // In the source
     zgrid_pipeline_t *renewals; // In the target
@@ -150,12 +151,20 @@ mirror_map_open (mirror_map_t *self);
 [[nodiscard]] bool
 mirror_map_save (mirror_map_t *self);
 
+//  Keeps the target from being promoted until the end of the next batch. The argument is a map.
+[[nodiscard]] bool
+mirror_map_mark_incomplete (void *map);
+
+//  Ends that state after a batch.
+[[nodiscard]] bool
+mirror_map_mark_whole (mirror_map_t *self);
+
 //  Replaces a cursor.
 [[nodiscard]] bool
 mirror_map_set_cursor (mirror_map_t *self, buf_t *cursor, bytes_t text);
 
 //  Looks for keys that the target has lost, if that is due.
-void
+[[nodiscard]] bool
 mirror_map_audit (mirror_map_t *self);
 
 //  mirror_apply.c ---------------------------------------------------------------------------------

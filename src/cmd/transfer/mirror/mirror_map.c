@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "cmd/zgrid/command_line/removal.h"
+#include "mirror_flaws.h"
 #include "mirror_impl.h"
 #include "mirror_jobs.h"
 #include "monitoring/http/tree.h"
@@ -77,23 +78,40 @@ s_can_guard (const mirror_session_t *session)
 }
 
 static void
-s_warn_of_levels (mirror_session_t *session, uint64_t source_level)
+s_warn_of_levels (mirror_session_t *session)
 {
     if (session->has_warned_of_level)
         return;
     session->has_warned_of_level = true;
-    if (source_level < FEATURE_MIRRORED_MAPS)
-        tool_warn (session->config->tool, "the target may get parts of transactions until all members of the "
-                                          "source are upgraded; see `zgrid upgrade` there");
+    if (session->divides_transactions && !session->config->finish)
+        tool_warn (session->config->tool,
+                   "the target may get parts of transactions, so `zgrid promote` would "
+                   "fail; run `zgrid upgrade finish` in the source, and then restart "
+                   "this mirror");
     if (!s_can_guard (session))
         tool_warn (session->config->tool, "the target cannot reject other writers yet; run `zgrid upgrade "
                                           "finish` there, and then restart this mirror");
+}
+
+//  `--replace` confirms the source that the user has seen. If that has since lost its data, the target may
+//  hold the only copy.
+static bool
+s_check_same_source (mirror_session_t *session, const char id[MIRROR_ID_MAX])
+{
+    if (!*session->source_id)
+        memcpy (session->source_id, id, MIRROR_ID_MAX);
+    return strcmp (id, session->source_id) == 0
+           || copy_fail (&session->error, ZGRID_CLUSTER_MISMATCH,
+                         "another cluster now answers as the source, or the source has lost its data; the "
+                         "target keeps its copy. Run `zgrid promote` there, or start a new mirror with "
+                         "--replace to overwrite it");
 }
 
 bool
 mirror_open_clusters (mirror_session_t *session)
 {
     copy_error_t *error = &session->error;
+    char id[MIRROR_ID_MAX] = "";
     bytes_t hello;
     if (!mirror_connect (&session->source, &session->config->source, "source", error)
         || !mirror_connect (&session->target_client, &session->config->target, "target", error))
@@ -102,12 +120,13 @@ mirror_open_clusters (mirror_session_t *session)
     session->renewals = session->renewals ? session->renewals : zgrid_pipeline_new (session->target_client);
     target_close (&session->target);
     if (!((session->lookups && session->renewals) || copy_out_of_memory (error))
-        || !s_hello (session->source, "source", session->source_id, &hello, error)
+        || !s_hello (session->source, "source", id, &hello, error) || !s_check_same_source (session, id)
         || !target_open (&session->target, session->target_client, error))
         return false;
     session->source_partitions = (uint32_t) tree_number (hello, "partitions");
     zgrid_client_act_as_mirror (session->target_client, s_can_guard (session));
-    s_warn_of_levels (session, (uint64_t) tree_number (hello, "level"));
+    session->divides_transactions = (uint64_t) tree_number (hello, "level") < FEATURE_MIRRORED_MAPS;
+    s_warn_of_levels (session);
     return true;
 }
 
@@ -256,6 +275,28 @@ mirror_map_save (mirror_map_t *self)
     return s_save (self, false);
 }
 
+bool
+mirror_map_mark_incomplete (void *map)
+{
+    mirror_map_t *self = map;
+    if (self->is_incomplete)
+        return true;
+    self->is_incomplete = true;
+    mirror_map_publish (self);
+    return mirror_map_save (self);
+}
+
+bool
+mirror_map_mark_whole (mirror_map_t *self)
+{
+    mirror_session_t *session = self->session;
+    self->is_incomplete = false;
+    return mirror_keep_locks (session)
+           && (session->divides_transactions
+               || mirror_flaws_set (&session->target, self->name, MIRROR_DIVIDED, false))
+           && mirror_map_save (self);
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  Keys that only the target has
 
@@ -312,6 +353,26 @@ s_delete_extra_keys (void *arg, const copy_batch_t *keys)
 //  ------------------------------------------------------------------------------------------------
 //  Starting to follow the source
 
+//  A supervisor may repeat a command with `--replace` after the source has restarted without its data.
+static bool
+s_check_new_source (mirror_map_t *self)
+{
+    mirror_session_t *session = self->session;
+    uint64_t offered, stored;
+    if (!mirror_map_check_source (self, zgrid_client_size (session->source, self->name, &offered)))
+        return false;
+    int status = zgrid_client_size (session->target_client, self->name, &stored);
+    if (status != ZGRID_OK)
+        return target_fail (&session->target, status, self->name,
+                            zgrid_client_error (session->target_client));
+    return offered || !stored
+           || copy_fail (
+               &session->error, ZGRID_CLUSTER_MISMATCH,
+               "map %s was mirrored from another cluster and is empty in this source, which may have "
+               "lost its data; to discard the target's copy, run `zgrid --map %s destroy` there",
+               self->name, self->name);
+}
+
 //  Resumes at the saved cursor if that is possible, and otherwise opens a watch with a snapshot.
 static bool
 s_open_watch (mirror_map_t *self, bool *resumed)
@@ -328,6 +389,8 @@ s_open_watch (mirror_map_t *self, bool *resumed)
                           "map %s was mirrored from another cluster, or the source has lost its data; to "
                           "overwrite the target's copy with this source, add --replace",
                           self->name);
+    if (foreign && !s_check_new_source (self))
+        return false;
     if (foreign || status == ZGRID_CURSOR_EXPIRED) {
         options = mirror_watch_options ("");
         status = zgrid_watch_new (&self->watch, session->source, self->name, &options);
@@ -395,6 +458,8 @@ s_begin_copy (mirror_map_t *self, bool had_copy)
     self->has_reported_loss = false;
     mirror_map_publish (self);
     bool good = mirror_commit_discard (target, self->name)
+                && mirror_flaws_set (target, self->name, MIRROR_LOST_KEYS, false)
+                && mirror_flaws_set (target, self->name, MIRROR_LEFT_OUT, false)
                 && target_scan (target, self->name, false, s_delete_extra_keys, self)
                 && mirror_jobs_forget (target, self->name) && mirror_jobs_note_reported (target, self->name);
     return mirror_keep_lock_for_write (self) && good
@@ -424,10 +489,13 @@ mirror_map_open (mirror_map_t *self)
     self->is_incomplete = bytes_strip_prefix (&cursor, MIRROR_COPYING) || !resumed || in_snapshot;
     self->plan = (mirror_plan_t) { &target->secret, .bytes_max = target->value_max / 2 };
     target->arg = self;
-    const mirror_part_t part = { self->name, .keep_lock = mirror_keep_lock_for_write, .arg = self };
+    const mirror_part_t part = { self->name, .keep_lock = mirror_keep_lock_for_write,
+                                 .skip_step = mirror_map_mark_incomplete, .arg = self };
     //  Giving the cursor a new version makes any commit fail that an earlier session still has under way.
     if (!mirror_map_set_cursor (self, &self->applied, cursor) || !s_save (self, true)
         || (s_can_guard (self->session) && !mirror_state_guard (target, self->name, true))
+        || (self->session->divides_transactions
+            && !mirror_flaws_set (target, self->name, MIRROR_DIVIDED, true))
         || !mirror_keep_locks (self->session)
         || !(resumed ? mirror_commit_recover (target, &part) : s_begin_copy (self, had_copy)))
         return false;
@@ -441,7 +509,17 @@ mirror_map_open (mirror_map_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  Audits
 
-void
+//  Changes during a round can hide a loss, so only a quiet round shows that none is left.
+static bool
+s_record_audit (mirror_map_t *self)
+{
+    bool has_loss = self->status.missing > 0;
+    bool is_intact = !self->audit.suspected && self->audit.changes == self->status.changes;
+    return !(has_loss || is_intact)
+           || mirror_flaws_set (&self->session->target, self->name, MIRROR_LOST_KEYS, has_loss);
+}
+
+bool
 mirror_map_audit (mirror_map_t *self)
 {
     mirror_session_t *session = self->session;
@@ -450,16 +528,18 @@ mirror_map_audit (mirror_map_t *self)
     //  Counting a silent source would hold up the thread for longer than its locks last.
     if (began_at < self->audit.due_at || began_at < session->audits_at
         || began_at > self->heard_at + MIRROR_HEARTBEAT_MS / 2)
-        return;
+        return true;
     zgrid_client_t *counted = step == MIRROR_COUNT_TARGET ? session->target_client : session->source;
     bool is_counted = step == MIRROR_COMPARE || zgrid_client_size (counted, self->name, &keys) == ZGRID_OK;
     uint64_t now = mirror_now ();
     session->audits_at = now + AUDIT_PAUSE_FACTOR * (now - began_at);
     if (!is_counted) {
         self->audit = (mirror_audit_t) { .due_at = now + AUDIT_RETRY_MS };
-        return;
+        return true;
     }
     mirror_audit_advance (&self->audit, &self->status, keys, now);
+    if (step == MIRROR_COMPARE && !s_record_audit (self))
+        return false;
     if (self->status.missing && !self->has_reported_loss)
         tool_warn (session->config->tool,
                    "the target has evicted or deleted at least %" PRIu64 " of the keys in map %s; check its "
@@ -467,4 +547,5 @@ mirror_map_audit (mirror_map_t *self)
                    self->status.missing, self->name, self->name);
     self->has_reported_loss |= self->status.missing > 0;
     mirror_map_publish (self);
+    return true;
 }

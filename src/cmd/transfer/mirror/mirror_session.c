@@ -220,18 +220,18 @@ s_end_batch (mirror_session_t *self, uint64_t began_at)
         mirror_map_t *map = self->maps[at];
         if (!map->choice.is_part)
             continue;
-        bool has_joined = map->phase == MIRROR_JOINING;
+        bool becomes_whole = map->phase == MIRROR_JOINING || map->is_incomplete;
         map->phase = MIRROR_FOLLOWING;
-        map->is_incomplete = false;
         if (map->held && map->choice.was_current) {
             mirror_status_set_idle (&map->status, began_at);
-            mirror_map_audit (map);
+            if (!mirror_map_audit (map))
+                return false;
             map->status.idle = false;
         }
         if (!(map->held ? mirror_map_set_cursor (map, &map->applied,
                                                  bytes_str ((const char *) map->choice.cursor.data))
                         : s_note_applied (map, mirror_now ()))
-            || (has_joined && !(mirror_keep_locks (self) && mirror_map_save (map))))
+            || (becomes_whole && !mirror_map_mark_whole (map)))
             return false;
         mirror_map_publish (map);
     }
@@ -285,9 +285,7 @@ s_give_up_holding (mirror_session_t *self)
         if (!s_holds_changes (map))
             continue;
         map->phase = MIRROR_JOINING;
-        map->is_incomplete = true;
-        mirror_map_publish (map);
-        if (!mirror_keep_locks (self) || !mirror_map_save (map))
+        if (!mirror_keep_locks (self) || !mirror_map_mark_incomplete (map))
             return false;
     }
     if (!mirror_apply_stream_held (self))
@@ -310,8 +308,9 @@ s_advance (mirror_session_t *self, uint64_t *batch_at)
     bool has_work = self->cut.count > 0;
     for (size_t at = 0; at < self->known; at++) {
         has_work |= self->maps[at]->phase == MIRROR_JOINING;
-        if (self->maps[at]->phase == MIRROR_FOLLOWING && self->maps[at]->status.idle)
-            mirror_map_audit (self->maps[at]);
+        if (self->maps[at]->phase == MIRROR_FOLLOWING && self->maps[at]->status.idle
+            && !mirror_map_audit (self->maps[at]))
+            return false;
     }
     bool is_due = has_work && mirror_now () >= *batch_at;
     if (is_due)

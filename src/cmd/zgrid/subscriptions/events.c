@@ -138,7 +138,8 @@ s_print_key (const tool_t *self, const zgrid_message_t *message)
 {
     if (message->lost || message->gap)
         fprintf (stderr, "zgrid: some events were lost at this point\n");
-    s_print_event (self, message->message);
+    if (message->channel.size)
+        s_print_event (self, message->message);
     return ferror (stdout) ? EXIT_PARTLY : EXIT_DONE;
 }
 

@@ -76,6 +76,8 @@ COMMAND (publish, HELP_PUBSUB + 1, 1, 2, "CHANNEL [MESSAGE]", "Publish a message
 static int
 s_print_json (const zgrid_message_t *message)
 {
+    if (message->channel.size == 0)
+        return tool_print_json (json_pack ("{s:b}", "gap", true));
     json_auto_t *object = json_object ();
     bool good = object && json_set_bytes (object, "channel", message->channel)
                 && (!message->pattern.data || json_set_bytes (object, "pattern", message->pattern))
@@ -94,7 +96,9 @@ s_print_text (const zgrid_message_t *message)
     if (message->lost)
         fprintf (stderr, "zgrid: %" PRIu64 " messages were lost at this point\n", message->lost);
     if (message->gap)
-        fputs ("zgrid: switched to another server; messages may have been lost at this point\n", stderr);
+        fputs ("zgrid: messages may have been lost at this point\n", stderr);
+    if (message->channel.size == 0)
+        return EXIT_DONE;
     tool_print_escaped (message->channel);
     putchar ('\t');
     tool_print_escaped (message->message);
@@ -156,7 +160,7 @@ s_receive (const tool_t *self, const receive_options_t *receive, zgrid_topic_t *
         if (status != ZGRID_OK)
             return tool_fail (self, status, zgrid_topic_error (topic));
         code = print (self, &message);
-        count++;
+        count += message.channel.size > 0; // Otherwise it is a gap notice
         if (fflush (stdout) != 0)
             code = EXIT_PARTLY;
     }

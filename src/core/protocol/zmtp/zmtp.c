@@ -225,11 +225,12 @@ s_suits (zmtp_t *self, bytes_t properties)
         bool is_type = name == sizeof s_name - 1;
         for (size_t letter = 0; is_type && letter < name; letter++)
             is_type = (text[letter] | 0x20) == (s_name[letter] | 0x20);
-        if (is_type && self->only_sub)
-            return bytes_equal (value, bytes_str ("SUB")) || bytes_equal (value, bytes_str ("XSUB"));
         if (!is_type)
             continue;
-        self->is_sub = self->takes_sub && (bytes_is (value, "SUB") || bytes_is (value, "XSUB"));
+        self->is_xsub = bytes_is (value, "XSUB");
+        if (self->only_sub)
+            return bytes_is (value, "SUB") || self->is_xsub;
+        self->is_sub = self->takes_sub && (bytes_is (value, "SUB") || self->is_xsub);
         return self->is_sub || bytes_equal (value, bytes_str ("DEALER"))
                || bytes_equal (value, bytes_str ("REQ")) || bytes_equal (value, bytes_str ("ROUTER"));
     }

@@ -32,6 +32,7 @@ typedef struct {
     bool plain;     // It does
     bool takes_sub; // Server: the client may be a SUB
     bool is_sub;    // It is one
+    bool is_xsub;   // It is an XSUB, and so probably a proxy
     bool only_sub;  // Server: the client must be a SUB or XSUB, and is_sub is set from the start
     bool claims_member; // Server: the client says that it is a member of the cluster
     bool wants_progress; // Server: the client has asked for progress reports

@@ -124,10 +124,17 @@ s_send (pubsub_t *self, const topic_t *topic, bytes_t body, bool members)
 }
 
 static void
+s_drop (pubsub_t *self, const topic_t *topic)
+{
+    self->stats.dropped++;
+    pubsub_natives_lose (self, topic);
+}
+
+static void
 s_flush (pubsub_t *self, topic_t *topic)
 {
     if (topic->batch.failed)
-        self->stats.dropped++; // Receivers see the gap in the numbers
+        s_drop (self, topic);
     else if (topic->batch.size)
         s_send (self, topic, buf_bytes (&topic->batch), true);
     buf_trim (&topic->batch, topic_wanted (topic) ? 2 * PUBSUB_BATCH : 0);
@@ -177,7 +184,7 @@ s_send_own (pubsub_t *self, topic_t *topic, bytes_t channel, bytes_t message)
     buf_reset (&self->body);
     message_add (&self->body, &record);
     if (self->body.failed)
-        self->stats.dropped++;
+        s_drop (self, topic);
     else
         s_send (self, topic, buf_bytes (&self->body), false);
 }
@@ -548,6 +555,19 @@ pubsub_subscribers_port (pubsub_t *self)
 }
 
 static void
+s_native_changed (void *arg, topic_t *topic)
+{
+    s_changed (arg, topic);
+    pubsub_natives_changed (arg, topic);
+}
+
+subscribers_port_t
+pubsub_native_port (pubsub_t *self)
+{
+    return (subscribers_port_t) { self, s_native_changed };
+}
+
+static void
 s_send_count (pubsub_t *self, const topic_t *topic, uint32_t count, bool on)
 {
     uint8_t frame[1 + TOPIC_SIZE_MAX + 12];
@@ -584,6 +604,9 @@ pubsub_turn (pubsub_t *self, uint64_t now)
     uint64_t next = self->sequencer ? sequencer_turn (self->sequencer, now) : UINT64_MAX;
     pubsub_set_time (self, now);
     s_flush_all (self);
+    topic_t *reports = pubsub_natives_follow_reports (self);
+    if (reports)
+        s_changed (self, reports);
     if (self->changed && (now >= self->report_at || self->syncs.waiting)) {
         s_send_counts (self);
         self->report_at = now + PUBSUB_REPORT_MS;
@@ -594,6 +617,7 @@ pubsub_turn (pubsub_t *self, uint64_t now)
     if (!LIST_EMPTY (&self->heartbeats))
         next = sooner (next, self->heartbeat_at - now);
     pubsub_announcement_turn (self);
+    next = sooner (next, pubsub_natives_turn (self));
     pubsub_sync_turn (self);
     pubsub_senders_turn (self);
     next = sooner (next, pubsub_tally_turn (self));

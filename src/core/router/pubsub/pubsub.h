@@ -33,6 +33,9 @@ typedef struct {
     void (*reconnect) (void *arg, node_id_t member);
     //  Delivers one reply record for pubsub_release. May be NULL if that is never called.
     void (*reply) (void *arg, bytes_t address, bytes_t record);
+    //  Tells this node's native subscribers of a topic that they may have missed messages. May be NULL if
+    //  pubsub_native_port is never called.
+    void (*lost) (void *arg, bytes_t topic);
 } pubsub_port_t;
 
 typedef struct {
@@ -69,6 +72,10 @@ topics_t *
     pubsub_topics (pubsub_t *self);
 subscribers_port_t
     pubsub_subscribers_port (pubsub_t *self);
+//  The callback for native subscribers. Unlike gateways, they do not read the reports of tally.h, so this
+//  node checks for lost messages on their behalf.
+subscribers_port_t
+pubsub_native_port (pubsub_t *self);
 
 //  Sets the view, which determines the members that barriers wait for. Suspected members are not waited for.
 void

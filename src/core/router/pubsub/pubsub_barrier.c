@@ -83,6 +83,7 @@ s_end (pubsub_t *self)
     if (syncs->announces)
         self->announcement.is_pending = false;
     syncs->round = 0;
+    syncs->ended = syncs->begun;
     buf_reset (&syncs->now);
     mem_free (syncs->missing);
     syncs->missing = NULL;
@@ -135,7 +136,7 @@ pubsub_sync_turn (pubsub_t *self)
         backlog_send (&self->backlog, s_token (self, text), false);
         backlog_send (&self->backlog, s_token (self, text), true);
     }
-    if (syncs->round || (syncs->next.size == 0 && !self->announcement.is_pending))
+    if (syncs->round || (syncs->next.size == 0 && !syncs->is_wanted && !self->announcement.is_pending))
         return;
     size_t size = self->members_count * sizeof (node_id_t);
     if (size && !(syncs->missing = mem_alloc (size)))
@@ -143,6 +144,8 @@ pubsub_sync_turn (pubsub_t *self)
     buf_t swap = syncs->now;
     syncs->now = syncs->next;
     syncs->next = swap;
+    syncs->begun++;
+    syncs->is_wanted = false;
     syncs->announces = self->announcement.is_pending;
     syncs->missing_count = self->members_count;
     if (self->members_count == 0) {

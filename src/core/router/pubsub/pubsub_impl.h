@@ -15,6 +15,8 @@ typedef struct {
     uint32_t waiting; // Tokens in both
     uint64_t round;   // 0: none in flight
     uint64_t rounds;  // Number of rounds so far
+    uint64_t begun, ended; // The same, including those that had no other member to wait for
+    bool is_wanted;        // Another round is needed even if no token waits for it
     uint64_t asked_at; // When the current round's token was last sent
     bool announces;    // The current round is also the announcement of a publisher
     node_id_t *missing;
@@ -68,6 +70,14 @@ typedef struct {
     recent_channels_t recent;
 } pubsub_tallies_t;
 
+//  The checks on behalf of native subscribers.
+typedef struct {
+    bool exist;             // There has been one
+    uint64_t confirm_round; // The first barrier after the subscription to TALLY_CHANNEL; 0 before that
+    uint64_t losses, failed_matches; // The values of these counters that the subscribers know of
+    uint64_t check_at;
+} pubsub_natives_t;
+
 struct pubsub {
     pubsub_config_t config;
     pubsub_port_t port;
@@ -84,6 +94,7 @@ struct pubsub {
     pubsub_syncs_t syncs;
     pubsub_tallies_t tallies;
     pubsub_announcement_t announcement;
+    pubsub_natives_t natives;
     backlog_t backlog;
     node_id_t *members; // Other members that can answer
     uint32_t members_count;
@@ -124,6 +135,21 @@ pubsub_tally_client_published (pubsub_t *self);
 //  Sends the final counts of all topics to the other members.
 void
 pubsub_tally_finish (pubsub_t *self);
+
+//  pubsub_natives.c
+
+void
+pubsub_natives_changed (pubsub_t *self, const topic_t *topic);
+//  Subscribes to the other members' reports once there is a native subscriber. Returns the topic whose count
+//  that has changed, or NULL. It must precede pubsub_sync_turn.
+topic_t *
+pubsub_natives_follow_reports (pubsub_t *self);
+//  Tells the topic's native subscribers that messages were lost before they reached their queues.
+void
+pubsub_natives_lose (pubsub_t *self, const topic_t *topic);
+//  Returns the milliseconds until the next call, or UINT64_MAX.
+uint64_t
+pubsub_natives_turn (pubsub_t *self);
 
 //  pubsub_senders.c
 

@@ -37,7 +37,7 @@ s_channels (pubsub_t *self, const request_t *request, buf_t *out)
     const topic_t *topic = NULL;
     buf_reset (&self->body);
     while ((topic = topics_next (self->topics, &place, topic))) {
-        if (topic->kind != TOPIC_CHANNEL || !topic_wanted (topic)
+        if (topic->kind != TOPIC_CHANNEL || !topic_wanted (topic) || topic_is_tally (topic)
             || bytes_has_prefix (topic_name (topic), "__keyspace@")
             || !glob_match (glob, topic_name (topic), &steps))
             continue;

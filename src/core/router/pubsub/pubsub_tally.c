@@ -20,12 +20,6 @@ s_has_receivers (const topic_t *topic, topic_hop_t hop)
     return hop == TOPIC_HOP_LOCAL ? topic->here > 0 : topic->members > 0;
 }
 
-static bool
-s_is_tally_channel (const topic_t *topic)
-{
-    return topic->kind == TOPIC_CHANNEL && bytes_equal (topic_name (topic), bytes_str (TALLY_CHANNEL));
-}
-
 //  Moves a topic to the end of a queue. NULL removes it from its present one.
 static void
 s_move (topic_t *topic, topic_hop_t hop, struct topic_queue *queue)
@@ -89,7 +83,7 @@ pubsub_tally_changed (pubsub_t *self, topic_t *topic)
 void
 pubsub_tally_subscribers_changed (pubsub_t *self, topic_t *topic)
 {
-    if (s_is_tally_channel (topic)) {
+    if (topic_is_tally (topic)) {
         for (topic_hop_t hop = 0; hop < TOPIC_HOPS; hop++)
             self->tallies.hops[hop].is_wanted = s_has_receivers (topic, hop);
         return;
@@ -98,8 +92,10 @@ pubsub_tally_subscribers_changed (pubsub_t *self, topic_t *topic)
     if (topic->members > topic->known_members)
         s_member_joined (self, topic);
     topic->known_members = topic->members;
-    if (topic->here && !topic->subscribed_at)
+    if (topic->here && !topic->subscribed_at) {
         topic->subscribed_at = self->now;
+        topic->confirm_round = self->syncs.begun + 1;
+    }
     if (topic->here)
         return;
     topic->subscribed_at = 0;
@@ -318,6 +314,7 @@ s_pass_on_loss (pubsub_t *self, topic_t *topic)
 {
     topic->passed++;
     pubsub_tally_changed (self, topic);
+    pubsub_natives_lose (self, topic);
 }
 
 void
@@ -326,7 +323,7 @@ pubsub_tally_assume_loss (pubsub_t *self, topic_t *topic, const pubsub_sender_t 
 {
     const topic_source_t *source = s_find_source (topic, sender->member);
     bool is_accounted_for = source && source->is_final && source->tally.process == sender->process;
-    if (!is_accounted_for && (may_have_published || s_has_events (topic)) && !s_is_tally_channel (topic))
+    if (!is_accounted_for && (may_have_published || s_has_events (topic)) && !topic_is_tally (topic))
         s_pass_on_loss (self, topic);
 }
 
@@ -334,7 +331,7 @@ static void
 s_check_entry (pubsub_t *self, const message_t *report, const tally_entry_t *entry)
 {
     topic_t *topic = topics_find (self->topics, entry->kind, entry->name);
-    if (!topic || !topic->here || s_is_tally_channel (topic))
+    if (!topic || !topic->here || topic_is_tally (topic))
         return;
     topic_source_t *source = s_source (self, topic, report->publisher);
     if (!source)

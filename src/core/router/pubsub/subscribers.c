@@ -5,12 +5,15 @@
 #include <sys/queue.h>
 
 #include "base/mem.h"
+#include "protocol/message.h"
 
 #define S_CHURN 10 // Limit of requests in SUBSCRIBERS_CHURN_MS, as a multiple of the limit of subscriptions
 #define S_CHURN_LEAST 1000
 #define S_JUNK_MAX 100 // Malformed subscriptions of one connection: libzmq stores each of them
 #define S_ID_DIGITS 16
 #define S_COUNT_DIGITS 10
+
+static constexpr size_t PUBLISHERS_MAX = 64; // The bits of a set
 
 struct sub_connection;
 
@@ -23,6 +26,10 @@ typedef struct topic_subscription {
     topic_t *topic;
     uint32_t count; // Number of subscribers that it represents; 0: not sent
     bool wanted;
+    bool has_gap; // One that no later message would reveal
+    //  Sets of publishers: those from which it has had a message, those whose last message was dropped, and
+    //  those of them whose gap has aged
+    uint64_t heard, missed, aged;
 } topic_subscription_t;
 
 typedef struct sub_connection {
@@ -44,6 +51,8 @@ struct subscribers {
     hash_table_t subscriptions;
     subscribers_stats_t stats;
     buf_t members; // The node_id_t of each member of the last view
+    uint64_t publishers[PUBLISHERS_MAX];
+    size_t publishers_count;
 };
 
 subscribers_t *
@@ -212,18 +221,6 @@ subscribers_close (subscribers_t *self, uint32_t key, uint64_t now)
     self->stats.connections--;
 }
 
-void
-subscribers_each (const subscribers_t *self, bytes_t topic, void (*each) (void *arg, uint32_t key), void *arg)
-{
-    bytes_t name;
-    topic_kind_t kind = topic_read (topic, &name);
-    const topic_t *found = kind == TOPIC_NONE ? NULL : topics_find (self->topics, kind, name);
-    const topic_subscription_t *subscription;
-    if (found)
-        LIST_FOREACH (subscription, &found->listed, siblings)
-            each (arg, subscription->of->key);
-}
-
 bool
 subscribers_is_open (const subscribers_t *self, uint32_t key)
 {
@@ -262,6 +259,89 @@ subscribers_keep (subscribers_t *self, const view_t *view, uint64_t now)
     buf_reset (&self->members);
     for (uint32_t at = 0; at < view->members_count; at++)
         buf_add (&self->members, &view->members[at].id, sizeof (node_id_t));
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Delivery
+
+static topic_subscription_t *
+s_first_listed (const subscribers_t *self, bytes_t topic)
+{
+    bytes_t name;
+    topic_kind_t kind = topic_read (topic, &name);
+    const topic_t *found = kind == TOPIC_NONE ? nullptr : topics_find (self->topics, kind, name);
+    return found ? LIST_FIRST (&found->listed) : nullptr;
+}
+
+//  Returns 0 if there are too many publishers. All gaps in that one's messages are then reported.
+static uint64_t
+s_publisher_bit (subscribers_t *self, uint64_t publisher)
+{
+    size_t at = 0;
+    while (at < self->publishers_count && self->publishers[at] != publisher)
+        at++;
+    if (at == PUBLISHERS_MAX)
+        return 0;
+    if (at == self->publishers_count)
+        self->publishers[self->publishers_count++] = publisher;
+    return UINT64_C (1) << at;
+}
+
+void
+subscribers_send (subscribers_t *self, bytes_t topic, bytes_t body, const subscribers_outlet_t *outlet)
+{
+    topic_subscription_t *subscription = s_first_listed (self, topic);
+    mp_reader_t reader;
+    message_t first;
+    bool broken;
+    bool has_messages = subscription && message_open (body, &reader)
+                        && message_next (&reader, &first, &broken);
+    uint64_t publisher = has_messages ? s_publisher_bit (self, first.publisher) : 0;
+    for (; subscription; subscription = LIST_NEXT (subscription, siblings)) {
+        if (outlet->send (outlet->arg, subscription->of->key, topic, body)) {
+            subscription->heard |= publisher;
+            subscription->missed &= ~publisher;
+            subscription->aged &= ~publisher;
+        } else if (has_messages) {
+            subscription->has_gap |= !(subscription->heard & publisher);
+            subscription->missed |= publisher;
+            outlet->has_gap (outlet->arg, subscription->of->key);
+        }
+    }
+}
+
+void
+subscribers_lose (subscribers_t *self, bytes_t topic, const subscribers_outlet_t *outlet)
+{
+    for (topic_subscription_t *at = s_first_listed (self, topic); at; at = LIST_NEXT (at, siblings)) {
+        at->has_gap = true;
+        outlet->has_gap (outlet->arg, at->of->key);
+    }
+}
+
+subscribers_gaps_t
+subscribers_report_gaps (subscribers_t *self, uint32_t key, bool ages, const subscribers_outlet_t *outlet)
+{
+    subscribers_gaps_t gaps = { .is_due = false };
+    const sub_connection_t *connection = s_connection (self, key);
+    topic_subscription_t *subscription = connection ? LIST_FIRST (&connection->subscriptions) : nullptr;
+    for (; subscription; subscription = LIST_NEXT (subscription, list)) {
+        if (ages) {
+            subscription->has_gap |= subscription->aged != 0;
+            subscription->aged = subscription->missed;
+        }
+        if (subscription->has_gap) {
+            uint8_t frame[TOPIC_SIZE_MAX];
+            const topic_t *topic = subscription->topic;
+            size_t size = topic_write ((topic_kind_t) topic->kind, topic_name (topic), frame);
+            gaps.is_due = true;
+            subscription->missed = subscription->aged = 0;
+            subscription->has_gap = !outlet->send (outlet->arg, key, bytes_of (frame, size),
+                                                   bytes_of (WIRE_SIGNATURE, WIRE_SIGNATURE_SIZE));
+        }
+        gaps.is_pending |= subscription->has_gap || subscription->missed;
+    }
+    return gaps;
 }
 
 //  ------------------------------------------------------------------------------------------------

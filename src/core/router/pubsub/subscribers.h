@@ -28,7 +28,7 @@ typedef struct {
     bool members; // The connections are other members, not subscribers
     bool keyless; // Connections cannot be distinguished: all count as one with key 0 that never ends
     bool counts;  // The subscribers are gateways, which send "n"
-    bool listed; // subscribers_each is used; at most one of those who share the topics
+    bool listed; // subscribers_send is used; at most one of those who share the topics
     uint64_t subscriptions_max; // Of one connection
     uint64_t names_max; // Bytes of all subscribed names; 0: no limit
 } subscribers_config_t;
@@ -64,11 +64,32 @@ typedef enum {
 subscriber_event_t
     subscribers_receive (subscribers_t *self, uint32_t key, bytes_t frame, uint64_t now, bytes_t *token);
 
-//  Calls a function with the key of each connection that has subscribed to a topic. It must not change
-//  anything here. Only with config.listed.
+//  Delivery to native subscribers, only with config.listed. The callbacks must not change anything here.
+//
+//  Message numbers reveal a gap only to a subscriber that has had an earlier message from the same publisher,
+//  and only if a later one arrives. These functions keep track of the gaps that they have not revealed.
+typedef struct {
+    void *arg;
+    bool (*send) (void *arg, uint32_t key, bytes_t topic, bytes_t body); // False: the queue is full
+    void (*has_gap) (void *arg, uint32_t key); // Asks for calls of subscribers_report_gaps
+} subscribers_outlet_t;
+
 void
-    subscribers_each (const subscribers_t *self, bytes_t topic, void (*each) (void *arg, uint32_t key),
-                      void *arg);
+subscribers_send (subscribers_t *self, bytes_t topic, bytes_t body, const subscribers_outlet_t *outlet);
+
+//  Notes that all subscribers of a topic may have missed messages.
+void
+subscribers_lose (subscribers_t *self, bytes_t topic, const subscribers_outlet_t *outlet);
+
+typedef struct {
+    bool is_due;     // A gap was due to be reported, whether or not the queue had room for that
+    bool is_pending; // Another call is needed
+} subscribers_gaps_t;
+
+//  Sends a connection a body without messages on each topic that has a gap. A gap that a later message would
+//  reveal is reported only by the second call with `ages`, so that the subscriber can learn its size instead.
+subscribers_gaps_t
+subscribers_report_gaps (subscribers_t *self, uint32_t key, bool ages, const subscribers_outlet_t *outlet);
 
 //  True while a connection is open and within its limits.
 bool

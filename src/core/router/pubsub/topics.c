@@ -209,7 +209,7 @@ topics_update (topics_t *self, topic_t *topic, uint64_t now)
     topic->idle_since = now;
     if (topic->kind == TOPIC_PATTERN)
         self->stats.patterns += idle ? UINT64_MAX : 1;
-    else if (topic->kind == TOPIC_CHANNEL)
+    else if (topic->kind == TOPIC_CHANNEL && !topic_is_tally (topic))
         self->stats.channels += idle ? UINT64_MAX : 1;
 }
 

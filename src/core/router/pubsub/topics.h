@@ -51,6 +51,7 @@ struct topic {
     uint64_t uncounted;                              // Numbered messages that tally_includes rejects
     uint64_t count_at_join, before_join_at, last_at; // See tally_entry_t
     uint64_t subscribed_at;                          // Since when `here` has been positive, or 0
+    uint64_t confirm_round; // The first barrier that began after that time
     uint32_t known_members;                          // The previous value of `members`
     topic_source_t *sources;
     uint32_t sources_count;
@@ -68,6 +69,12 @@ static inline bytes_t
 topic_name (const topic_t *self)
 {
     return bytes_of (self->name, self->size);
+}
+
+static inline bool
+topic_is_tally (const topic_t *self)
+{
+    return self->kind == TOPIC_CHANNEL && bytes_is (topic_name (self), TALLY_CHANNEL);
 }
 
 static inline bool

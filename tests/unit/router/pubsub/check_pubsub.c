@@ -145,7 +145,7 @@ static void
 s_make (s_node_t *self, int at)
 {
     pubsub_config_t config = { .node = (node_id_t) at + 1, .message_max = 1000, .idle_max = 10000 };
-    pubsub_port_t port = { self, s_send, s_follow, NULL, NULL };
+    pubsub_port_t port = { self, .send = s_send, .follow = s_follow };
     self->pubsub = pubsub_new (&config, &port);
     subscribers_port_t changes = pubsub_subscribers_port (self->pubsub);
     subscribers_config_t clients = { .subscriptions_max = 1000, .names_max = 100000 };

@@ -87,12 +87,15 @@ s_topic (topic_kind_t kind, const char *name)
 }
 
 //  arg: bits of the connections, each of which is called once.
-static void
-s_mark (void *arg, uint32_t key)
+static bool
+s_mark (void *arg, uint32_t key, bytes_t topic, bytes_t body)
 {
+    (void) topic;
+    (void) body;
     uint32_t *marks = arg;
     ck_assert (!(*marks & 1u << key));
     *marks |= 1u << key;
+    return true;
 }
 
 TEST_CASE ("subscribers", .setup = s_set_up, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
@@ -125,7 +128,8 @@ TEST (counts_are_those_of_a_plain_model)
                 marks |= (uint32_t) wants[other][at] << other;
             }
             text[1] = (char) ('a' + at);
-            subscribers_each (s_audience, bytes_of (text, 3), s_mark, &found);
+            subscribers_send (s_audience, bytes_of (text, 3), bytes_str (""),
+                              &(subscribers_outlet_t) { &found, .send = s_mark });
             ck_assert_uint_eq (found, marks);
             const topic_t *topic = s_topic (TOPIC_CHANNEL, text + 1);
             assert ((topic ? topic->here : 0) == count);

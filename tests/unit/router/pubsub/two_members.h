@@ -26,6 +26,7 @@ static uint64_t s_generation; // Of both members
 static node_id_t s_master; // The primary of all partitions
 static _Atomic uint64_t s_events_skipped_at;
 static uint64_t s_now, s_events;
+static unsigned s_native_gaps; // That the local member has reported to native subscribers
 static uint64_t s_remote_ahead; // By how much the other member's clock differs
 
 static void
@@ -81,6 +82,14 @@ s_enqueue (void *queue, bytes_t topic, bytes_t body, bool here, bool members)
     buf_add (queue, sizes, sizeof sizes);
     buf_add (queue, topic.data, topic.size);
     buf_add (queue, body.data, body.size);
+}
+
+static void
+s_count_gap (void *arg, bytes_t topic)
+{
+    (void) arg;
+    (void) topic;
+    s_native_gaps++;
 }
 
 static void
@@ -166,8 +175,8 @@ s_new_member (node_id_t id, bool sentinel_mode, buf_t *queue, subscribers_t **su
     const subscribers_config_t limits = {
         .members = id == 2, .keyless = id == 1, .counts = id == 1, .subscriptions_max = 1000
     };
-    pubsub_t *pubsub = pubsub_new (&config,
-                                   &(pubsub_port_t) { queue, s_enqueue, s_member_follows, NULL, NULL });
+    const pubsub_port_t outlet = { queue, s_enqueue, s_member_follows, .lost = s_count_gap };
+    pubsub_t *pubsub = pubsub_new (&config, &outlet);
     subscribers_port_t port = pubsub_subscribers_port (pubsub);
     *subscribers = subscribers_new (&limits, pubsub_topics (pubsub), &port);
     subscribers_open (*subscribers, 0);
@@ -180,6 +189,7 @@ s_set_up (gateway_config_t config)
     config.node = 1;
     s_now = 1000;
     s_events_skipped_at = s_events = s_remote_ahead = 0;
+    s_native_gaps = 0;
     s_master = 2;
     s_mesh_drops = s_local_drops = s_remote_barriers_drop = s_mesh_is_cut = false;
     s_generation = 1;

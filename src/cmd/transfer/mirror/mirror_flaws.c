@@ -1,0 +1,63 @@
+//  mirror_flaws: see mirror_flaws.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "mirror_flaws.h"
+
+#include "mirror_state.h"
+
+static constexpr size_t PREFIX_SIZE = 6;
+
+static const struct {
+    char prefix[PREFIX_SIZE];
+    const char *why;
+} s_flaws[MIRROR_FLAWS] = {
+    [MIRROR_LOST_KEYS] = { "\xfflost", "the target has evicted or deleted some of its keys" },
+    [MIRROR_DIVIDED] = { "\xffpart", "the source's upgrade was not finished when the mirror started" },
+    [MIRROR_LEFT_OUT] = { "\xffleft", nullptr },
+};
+
+typedef char s_key_t[PREFIX_SIZE + TARGET_MAP_MAX];
+
+static zgrid_bytes_t
+s_key (s_key_t key, const char *map, mirror_flaw_t flaw)
+{
+    size_t size = strnlen (map, TARGET_MAP_MAX - 1);
+    memcpy (key, s_flaws[flaw].prefix, PREFIX_SIZE);
+    memcpy (key + PREFIX_SIZE, map, size);
+    key[PREFIX_SIZE + size] = 0;
+    return (zgrid_bytes_t) { key, PREFIX_SIZE + size + 1 };
+}
+
+bool
+mirror_flaws_set (copy_target_t *target, const char *map, mirror_flaw_t flaw, bool is_present)
+{
+    s_key_t room;
+    zgrid_bytes_t key = s_key (room, map, flaw);
+    int status = is_present ? zgrid_client_put (target->client, MIRROR_STATE_MAP, key, zgrid_str (""),
+                                                nullptr, nullptr)
+                            : zgrid_client_del (target->client, MIRROR_STATE_MAP, key, nullptr, nullptr);
+    return status == ZGRID_NOTFOUND || mirror_state_check (target, status);
+}
+
+bool
+mirror_flaws_find (copy_target_t *target, const char *map, const char **why)
+{
+    *why = nullptr;
+    for (mirror_flaw_t flaw = 0; !*why && flaw < MIRROR_LEFT_OUT; flaw++) {
+        s_key_t room;
+        zgrid_bytes_t key = s_key (room, map, flaw);
+        int status = zgrid_client_call (target->client, "EXISTS", MIRROR_STATE_MAP, &key, nullptr, nullptr,
+                                        nullptr);
+        if (status != ZGRID_NOTFOUND && !mirror_state_check (target, status))
+            return false;
+        *why = status == ZGRID_OK ? s_flaws[flaw].why : nullptr;
+    }
+    return true;
+}
+
+const char *
+mirror_flaws_left_out (bytes_t key)
+{
+    bool matches = key.size > PREFIX_SIZE && key.data[key.size - 1] == 0
+                   && memcmp (key.data, s_flaws[MIRROR_LEFT_OUT].prefix, PREFIX_SIZE) == 0;
+    return matches ? (const char *) key.data + PREFIX_SIZE : nullptr;
+}
