@@ -7,7 +7,7 @@ libzgrid_transfer_la_SOURCES = \
     src/cmd/transfer/copy/archive_collections.c src/cmd/transfer/copy/copy_batch.c src/cmd/transfer/copy/copy_elements.c \
     src/cmd/transfer/copy/copy_groups.c src/cmd/transfer/copy/copy_reader.c src/cmd/transfer/copy/mirror_plan.c \
     src/cmd/transfer/copy/mirror_status.c src/cmd/transfer/copy/resp_dump.c src/cmd/transfer/copy/source_checks.c \
-    src/cmd/transfer/copy/source_format.c \
+    src/cmd/transfer/copy/queue_reader.c src/cmd/transfer/copy/source_format.c \
     src/cmd/transfer/copy/mirror_cut.c src/cmd/transfer/copy/mirror_step.c \
     src/cmd/transfer/table/csv.c src/cmd/transfer/table/table_columns.c src/cmd/transfer/table/table_layout.c
 
@@ -27,6 +27,7 @@ zgrid_SOURCES = \
     src/cmd/backup/archive.c src/cmd/backup/backup.c src/cmd/backup/backup_follow.c src/cmd/backup/prune.c \
     src/cmd/backup/restore.c src/cmd/backup/restore_map.c src/cmd/backup/restore_plan.c \
     src/cmd/transfer/collections.c src/cmd/transfer/dump.c src/cmd/transfer/dump_queues.c src/cmd/transfer/kept_note.c \
+    src/cmd/transfer/evictions.c src/cmd/transfer/import_leases.c src/cmd/transfer/lease_watch.c \
     src/cmd/transfer/source_aof.c src/cmd/transfer/import.c src/cmd/transfer/import_audit.c \
     src/cmd/transfer/import_passes.c src/cmd/transfer/import_signals.c src/cmd/transfer/input_csv.c \
     src/cmd/transfer/input_elements.c src/cmd/transfer/input_entry.c src/cmd/transfer/input_json.c \

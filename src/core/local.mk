@@ -100,6 +100,7 @@ libzgrid_core_la_SOURCES += \
     src/core/redis/commands/cmd_collection.c src/core/redis/commands/cmd_combine.c src/core/redis/commands/cmd_command.c \
     src/core/redis/commands/cmd_expire.c src/core/redis/commands/cmd_generic.c \
     src/core/redis/commands/cmd_lcs.c src/core/redis/commands/cmd_many.c src/core/redis/commands/cmd_olric.c \
+    src/core/redis/commands/cmd_export.c \
     src/core/redis/commands/cmd_scan.c src/core/redis/commands/cmd_sort.c src/core/redis/commands/cmd_string.c \
     src/core/redis/commands/cmd_xgroup.c src/core/redis/commands/cmd_xread.c src/core/redis/commands/combined.c \
     src/core/redis/commands/element_sort.c src/core/redis/commands/elements.c src/core/redis/commands/map_scan.c \

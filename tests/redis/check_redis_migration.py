@@ -114,9 +114,9 @@ def distrusts_replicas(target):
             wait("a linked replica", lambda: is_linked(reader), 30)
             tool.stop()
 
-        with target.start(replica, "--map", "replica", "--follow") as tool:
+        target.start(replica, "--map", "replica").ends(2, "MALFORMED", "--allow-replica", "Nothing was changed")
+        with target.start(replica, "--map", "replica", "--follow", "--allow-replica") as tool:
             tool.until_following()
-            check("is a replica" in tool.errors, "no warning")
             #  The import sees only the outcome: a working link, and a flush
             servers.cluster.stand_still(tool.process.pid)
             primary.process.kill()

@@ -57,6 +57,12 @@ def try_programs():
         run(BUILD, "zgrid", "-s", new, "--map", "copy", "load", "-", data=dump)
         copy = run(BUILD, "zgrid", "-s", new, "--map", "copy", "dump")
         check(sorted(copy.splitlines()) == sorted(dump.splitlines()) and len(dump) > 3000, "the dump has changed")
+        check(len(run(BUILD, "zgrid", "-s", old, "--map", "m", "dump")) == len(dump), "the tool cannot dump an old server")
+        run(OLD, "zgrid", "-s", old, "queue", "push", "jobs", "job")
+        run(OLD, "zgrid", "-s", old, "queue", "take", "jobs", "--lease", "1h")
+        run(BUILD, "zgrid", "-s", old, "dump", code=6)
+        listed = run(BUILD, "zgrid", "-s", new, "import", old.replace("tcp", "redis"), code=6)
+        check(b"jobs\tthe leased jobs" in listed, f"an import does not say which jobs it lacks: {listed!r}")
         marked = json.dumps({"key": "k", "type": "string", "value64": base64.b64encode(HASHES.LOOKALIKE).decode()})
         done = subprocess.run([os.path.join(BUILD, "zgrid"), "-s", old, "load", "-"], input=marked, text=True,
                               capture_output=True, timeout=60, check=False)

@@ -106,13 +106,16 @@ def one_map(cluster, peer, directory, still, near):
 
 
 def smaller_targets(directory):
-    """A backup that cannot fit is refused before it is copied, and a cache keeps what fits."""
-    for sets, wanted, text in (({"limits.value_max": 1000}, 5, "limits.value_max is 1000"),
-                               ({"memory.entries": 2000, "memory.policy": "lru"}, 0, "were evicted")):
+    """A backup that cannot fit is refused before it is copied, and a cache can be allowed to keep what fits."""
+    for sets, text in (({"limits.value_max": 1000}, "limits.value_max is 1000"),
+                       ({"memory.entries": 2000, "memory.policy": "lru"}, "add --allow-eviction")):
         with Cluster(copies=1, profile="lan", partitions=8, sets=sets) as cluster:
             cluster.up(1)
-            said = tool(cluster, "restore", directory, wanted=wanted)
+            said = tool(cluster, "restore", directory, wanted=5)
             check(text in said, said)
+            if "memory.policy" in sets:
+                said = tool(cluster, "restore", directory, "--allow-eviction")
+                check("were evicted" in said, said)
             tool(cluster, "put", "clients", "are served")
 
 
@@ -315,7 +318,7 @@ def locks_come_last(folder):
         check("memory.entries" in refused and "Nothing was restored" in refused, refused)
         #  With a map that evicts, the tool cannot know in advance that nothing will make room
         cluster.admin("map", "cache", "policy", "lru")
-        refused = tool(cluster, "restore", folder, wanted=5)
+        refused = tool(cluster, "restore", folder, "--allow-eviction", wanted=5)
         check("clients are still locked out; raise the limit" in refused, refused)
         stats = wait("statistics", lambda: cluster.living[0].ask(10, "STATS"), 20).value
         check(stats["entries"] > STILL / 2 and stats["locks"] == 0, "%(locks)d locks beside %(entries)d entries" % stats)

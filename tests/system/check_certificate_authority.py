@@ -93,6 +93,11 @@ def check_key_search(scratch: str) -> None:
         key = key.rename(work.path / directory / key.name)
         check(renews(), f"the key is not found in {directory}")
 
+    key = key.rename(work.path / "site/keys" / key.name)
+    shutil.copy(work.path / "vault/admin.key", key.parent)
+    work.rejects("keys tls site/keys --key site/keys/admin.key", "copied to the members")
+    key = key.rename(work.path / key.name)
+
     text = key.read_bytes()
     key.write_bytes(b"\xef\xbb\xbf" + text.replace(b"\n", b"\r\n"))
     check(renews(), "a key that was saved on Windows is not used")

@@ -35,7 +35,7 @@ USUAL = {"mode": "cp", "min_sync": 1, "ttl": 0, "idle": 0, "max_entries": 0, "ma
 def settings(cluster):
     """Each member shows what was set through another one; nothing of a wrong request is left."""
     nodes = cluster.living
-    #  Until the failover has reached every partition, `map list` warns and leaves out the sizes.
+    #  Until the failover has reached every partition, `map list` leaves out the sizes and exits with 6.
     wait("all partitions answer", lambda: not any(cluster.state(node)["unavailable"] for node in nodes), 20)
     answer(nodes[0], "map", "set", "cache", "ttl", "10s", "max_bytes", "64M", "policy", "lru")
     wanted = dict(USUAL, name="cache", ttl=10000, max_bytes=64 << 20, policy="lru")

@@ -21,7 +21,7 @@ def start(site):
 def load(site, name, count):
     with open(site.path("input.tsv"), "w", encoding="ascii") as file:
         file.writelines("key %d\t%s\n" % (number, VALUE) for number in range(count))
-    status, text = site.tool("n1", "--map", name, "load", site.path("input.tsv"))
+    status, text = site.tool("n1", "--map", name, "load", site.path("input.tsv"), "--allow-eviction")
     check(status == 0, "cannot load map %s: %s" % (name, text))
 
 

@@ -140,7 +140,7 @@ def refill(site):
     for name in site.names:
         site.configure(name, policy="lru")
     check(site.tool("n1", "reload")[0] == 0, "cannot raise the limits")
-    check(site.tool("n1", "load", site.path("input.tsv"))[0] == 0, "cannot load the keys")
+    check(site.tool("n1", "load", site.path("input.tsv"), "--allow-eviction")[0] == 0, "cannot load the keys")
     site.wait_balanced("n1")
 
 
@@ -160,7 +160,7 @@ def writing(site, name):
         while not is_over.is_set():
             with open(site.path("more.tsv"), "w", encoding="ascii") as file:
                 file.writelines("more %d\t%s\n" % (next(NUMBERS), "v" * 500) for _ in range(50))
-            status, text = site.tool(name, "load", site.path("more.tsv"))
+            status, text = site.tool(name, "load", site.path("more.tsv"), "--allow-eviction")
             check(status == 0, "a write was rejected: " + text)
 
     with concurrent.futures.ThreadPoolExecutor(1) as pool:

@@ -8,6 +8,7 @@ import json
 import os
 import socket
 import subprocess
+import threading
 import time
 
 from cluster import BUILD, PATIENCE, check, main, zgp
@@ -68,6 +69,112 @@ def dumps_all_jobs(server):
     check("left out" in server.tool("--map", "taken", "dump", "--format", "csv", code=6).stderr, "CSV omits a queue silently")
 
 
+def url_of(server, path=""):
+    return "redis://%s:%d%s" % (server.node.host, server.node.client_port, path)
+
+
+def elements(server, name):
+    lines = [json.loads(line) for line in server.tool("--map", name, "dump").stdout.splitlines()]
+    found = {}
+    for line in lines:
+        check(line.get("part", 1) > 1 or line["key"] not in found, line["key"] + " is printed twice")
+        found.setdefault(line["key"], []).extend(line["elements"])
+    return found
+
+
+def copies_leases_of_all_kinds(server):
+    """Database 7 has only leases, and so no key."""
+    def take(key, command, name="default:6", **options):
+        check(server.peer.ask("TAKE", name, key, command, {"ex": 3600, **options}).status == zgp.OK, "cannot take from %r" % key)
+
+    many = ["%030d" % number for number in range(3000)]
+    for key, words in ((b"plain", ["RPUSH", *"abcdef"]), (b"long", ["RPUSH", *many]), (b"native", ["RPUSH", "a", "b"]),
+                       (b"ranked", ["ZADD", "1", "a", "2.5", "b", "3", "c", "inf", "d"]),
+                       (b"taken", ["ZADD", "1", "a", "2", "b"]),
+                       (b"wide", ["ZADD", *(word for number, job in enumerate(many) for word in (str(number), job))])):
+        server.peer.ask("UPDATE", "default:6", key, words)
+    for command in "LPOP", "RPOP", "LPOP", "RPOP":
+        take(b"plain", command, plain=True)
+    take(b"long", "RPOP", plain=True)
+    take(b"native", None)
+    for command in "ZPOPMIN", "ZPOPMIN", "ZPOPMAX":
+        take(b"ranked", command)
+    server.peer.ask("UPDATE", "default:6", b"ranked", ["ZADD", "9", "a"])
+    take(b"taken", "ZPOPMIN")
+    take(b"taken", "ZPOPMAX")
+    take(b"wide", "ZPOPMAX")
+    lone = {"lone%d" % number: ["job"] for number in range(300)}
+    for key in lone:
+        server.peer.ask("UPDATE", "default:7", key.encode(), ["RPUSH", "job"])
+        take(key.encode(), "LPOP", "default:7", plain=True)
+    wanted = {"plain": list("abcdef"), "long": many, "native": ["a", "b"], "taken": [["a", "1"], ["b", "2"]],
+              "ranked": [["a", "9"], ["b", "2.5"], ["c", "3"], ["d", "inf"]],
+              "wide": [[job, str(number)] for number, job in enumerate(many)]}
+    server.tool("--map", "copy", "import", url_of(server))
+    server.tool("--map", "copy", "import", url_of(server), "--replace")
+    for name in "default", "copy":
+        found = elements(server, name + ":6")
+        found.update((key, sorted(found[key])) for key in ("ranked", "taken", "wide"))
+        check(found == wanted, "%s has %.2000r" % (name, found))
+        check(elements(server, name + ":7") == lone, name + " lacks the keys that have only leases")
+    check([server.peer.ask("QUERY", "copy:6", key, ["ISQUEUE"]).value for key in (b"native", b"plain")] == [1, 0], "the marks")
+    server.peer.batch([("PUT", "default:7", b"text%d" % number, b"x") for number in range(300)])
+    for count in 1, 7:
+        keys, cursor = [], None
+        while cursor != 0:
+            page = server.peer.ask("SCAN", "default:7", None, None, {"type": "withleased", "count": count, "cursor": cursor or 0})
+            keys, cursor = keys + page.value, page.meta["cursor"]
+        check(len(keys) == len(set(keys)) == 600, "pages of %d have %d keys" % (count, len(keys)))
+    server.peer.ask("UPDATE", "default:6", b"taken", ["SADD", "other"])
+    check("another type" in server.tool("--map", "default:6", "dump", code=6).stderr, "a dump omits displaced jobs")
+    check("another type" in server.tool("--map", "copy", "import", url_of(server, "/6"), code=6).stdout, "so does an import")
+    for name in "default:6", "default:7":
+        server.peer.ask("DESTROY", name)
+
+
+def copies_busy_queues(server):
+    """Each key has one job, which is leased and returned all the time."""
+    kinds = {b"native": (["RPUSH", "job"], "LPOP", {}), b"plain": (["RPUSH", "job"], "RPOP", {"plain": True}),
+             b"ranked": (["ZADD", "1", "job"], "ZPOPMIN", {})}
+    done = threading.Event()
+
+    def work():
+        while not done.is_set():
+            taken = {key: server.peer.ask("TAKE", "default:8", key, *how).value for key, (_, *how) in kinds.items()}
+            for key, (receipt, *_) in taken.items():
+                server.peer.ask("ACK", "default:8", key, receipt, {"release": True})
+
+    for key, (words, *_) in kinds.items():
+        server.peer.ask("UPDATE", "default:8", key, words)
+    worker = threading.Thread(target=work)
+    worker.start()
+    try:
+        for number in range(10):
+            server.tool("--map", "busy%d" % number, "import", url_of(server, "/8"))
+            for name in "default:8", "busy%d" % number:
+                found = elements(server, name)
+                check(found == {"native": ["job"], "plain": ["job"], "ranked": [["job", "1"]]}, "%s has %r" % (name, found))
+    finally:
+        done.set()
+        worker.join()
+
+
+def fails_after_evictions(server):
+    lines = "".join('{"key":"%d","value":"x"}\n' % number for number in range(5000))
+    backup = os.path.join(server.folder, "cache")
+    server.tool("--map", "cache", "load", "-", text=lines)
+    server.tool("--map", "cache", "backup", backup, "--fast")
+    server.tool("map", "set", "cache", "max_entries", "500", "policy", "lru", "--yes")
+    server.tool("--map", "cache", "destroy", "--yes")
+    check("--allow-eviction" in server.tool("--map", "cache", "restore", backup, code=5).stderr, "no advice")
+    check(server.peer.ask("SIZE", "cache").value == 0, "a rejected restore has stored entries")
+    check("were evicted" in server.tool("--map", "cache", "restore", backup, "--allow-eviction").stderr, "no warning")
+    check("--allow-eviction" in server.tool("--map", "cache", "load", "-", text=lines, code=6).stderr, "no advice")
+    server.tool("--map", "cache", "load", "-", "--allow-eviction", text=lines)
+    server.tool("--map", "cache", "destroy", "--yes")
+    server.tool("--map", "cache", "load", "-", text='{"key":"fits","value":"x"}')
+
+
 def names_what_it_omits(server):
     rows = [word for number in range(150) for word in ("row%d" % number, "value")]
     reply = server.peer.ask("OWN", "tables", b"table", rows, {"ex": 60, "reset": True, "instance": 1, "step": 1})
@@ -84,7 +191,7 @@ def reads_without_using(server):
     time.sleep(1.5)
     server.tool("dump")
     server.tool("scan", "--values")
-    server.tool("--map", "imported", "import", "redis://%s:%d/0" % (server.node.host, server.node.client_port))
+    server.tool("--map", "imported", "import", url_of(server, "/0"))
     server.redis(b"OBJECT ENCODING text", b"MEMORY USAGE text", b"MEMORY USAGE hash", b"CLIENT NO-TOUCH ON")
     server.redis(*[b"GET text", b"MGET text text", b"HGETALL hash"] * 20, b"CLIENT NO-TOUCH OFF")
     for key in b"text", b"hash":
@@ -126,7 +233,8 @@ def scenario():
         with zgp.Peer(disk.context, disk.node.endpoint, 20 * PATIENCE) as peer, \
                 socket.create_connection((disk.node.host, disk.node.client_port), 20 * PATIENCE) as connection:
             server = Server(disk, peer, connection)
-            for test in dumps_all_jobs, names_what_it_omits, reads_without_using, follows_redis_commands:
+            for test in (dumps_all_jobs, copies_leases_of_all_kinds, copies_busy_queues, fails_after_evictions,
+                         names_what_it_omits, reads_without_using, follows_redis_commands):
                 test(server)
 
 

@@ -57,7 +57,7 @@ SAME = [
     windows(CSV).encode("utf-16"),
     CSV.replace(",", ", ").replace("\n", "\r").encode(),
     CSV.replace("\ncity", "\n\ufeffkey,value\ncity").encode(),  # Two files put together
-    '"Value","Note","Key"\n"Anna","a ""b"",\nc","name"\nK\u00f6ln,,city'.encode(),
+    '"Value","Key"\n"Anna","name"\nK\u00f6ln,city'.encode(),
 ]
 #  What is refused: the file, and the line and cause that are told. What else is in it may be loaded
 TOLD = [
@@ -188,8 +188,13 @@ def check_columns(endpoint):
     assert not found and "there is no column" in said and '"SKU", "Name", "Preis \u20ac"' in said, said
     found, _ = load(endpoint, table, *encoding, "--key-column", "sku")
     assert json.loads(found[b"007"]) == {"SKU": "007", "Name": 'Chair; "oak"\nlarge', "Preis \u20ac": "1,50"}, found
-    found, said = load(endpoint, table, *encoding, "--key-column", "3", "--value-column", "Name")
+    found, said = load(endpoint, table, *encoding, "--key-column", "3", "--value-column", "Name", code=6)
     assert found == {b"1,50": b"Lamp"} and "stdin:5: this row repeats an earlier key" in said, said
+    assert load(endpoint, table, *encoding, "--key-column", "3", "--value-column", "Name", "--allow-duplicates")[0] == found
+    found, said = load(endpoint, b"key,value,note\na,b,c\n", code=2)
+    assert not found and "1 other column" in said and "--value-column" in said, said
+    assert load(endpoint, b'Value,Note,Key\nb,"a ""b"",\nc",a', "--value-column", "value")[0] == {b"a": b"b"}
+    assert not load(endpoint, b'{"key":"a","value":"b"}', "--header", "yes", code=2)[0]
     assert "unknown encoding" in load(endpoint, table, "--encoding", "none", code=2)[1]
     assert "workbook" in load(endpoint, b"PK\3\4\0\0", code=2)[1]
 
@@ -343,7 +348,7 @@ def check_unused_options(endpoint):
                               (["get", "name", "--map", "same0", "--raw", "--json"], ["raw"]),
                               (["--timeout", "8s", "--timeout", "9s", "size"], ["timeout"]),
                               (["--map", "a", "--end-of-defaults", "ping"], []),
-                              (["load", "-", "--format", "jsonl", "--header", "no"], ["header"])):
+                              (["load", "-", "--format", "jsonl", "--header", "no"], [])):
             done = tool(endpoint, *words)
             found = re.findall(r"warning\W+--([a-z0-9]+)", done.stderr.decode())
             assert done.returncode == 0 and found == unused, (words, done)

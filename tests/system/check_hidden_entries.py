@@ -88,7 +88,7 @@ def restore(backup: str) -> None:
         node = start(disk)
         refuses(node, "zgrid set copies 2", "restore", backup, code=5)
         run(node, "set", "copies", "2")
-        said = run(node, "restore", backup).stderr
+        said = run(node, "restore", backup, code=6).stderr
         check("101 entries of map default were hidden" in said, "restore says: " + said)
         check((size(node, "default"), size(node, "orders")) == (2, 100), "the restored maps differ from the saved ones")
         revert(node)
@@ -96,7 +96,7 @@ def restore(backup: str) -> None:
         check_recovered(node)
     with Disk() as disk:
         node = start(disk)
-        run(node, "restore", backup, "--map", "default")
+        run(node, "restore", backup, "--map", "default", code=6)
         check(size(node, "default") == 2, "hidden entries were restored into an AP map")
         run(node, "destroy", "--yes")
         run(node, "map", "revert", "default")

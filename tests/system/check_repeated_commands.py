@@ -126,8 +126,9 @@ def check_restore(scratch):
         run(node, "backup", scratch + "/one", "--fast")
         run(node, "del", "key")
         run(node, "map", "set", "pay", "policy", "none")
-        said = run(node, "restore", scratch + "/one").stderr
-        check("policy of map pay from none to node" in said, "restore says: %s" % said)
+        said = run(node, "restore", scratch + "/one", code=2).stderr
+        check("policy of map pay from none to node" in said and "--yes" in said, "restore says: %s" % said)
+        run(node, "restore", scratch + "/one", "--yes")
         run(node, "put", "key", "newer")
         run(node, "restore", scratch + "/one", code=5)
         check(run(node, "get", "key").stdout == "newer\n", "the second restore has replaced a value")

@@ -213,7 +213,7 @@ def scenario():
         standalone.ready()
         check(zgrid(standalone.endpoint, "put", "only", "1")[0] == 0, "PUT")
         status, output = zgrid(standalone.endpoint, "--timeout", "30s", "check")
-        check(status == 0 and "a standalone node keeps one replica" in output, "the advice for a standalone node: %s" % output)
+        check(status == 0 and "node has only one replica" in output, "the advice for a standalone node: %s" % output)
         cluster.up(3)
         fill(cluster, scratch)
         serving = cluster.nodes["n1"].endpoint

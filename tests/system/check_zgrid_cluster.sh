@@ -105,7 +105,7 @@ is "status as JSON has no table" "" "$(tool status --json | grep '"table"')"
 figures='   entries       bytes  name'
 unknown='         ?           ?'
 run tool map list
-is "map list: exit status" 0 "$code"
+is "map list: exit status" 6 "$code"
 matches "map list warns that sizes are unknown" '.*sizes are unknown.*' "$(err)"
 is "map list: stdout" \
     "mode      min_sync  ttl       idle      max_entries  max_bytes  policy    events    $figures

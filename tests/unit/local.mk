@@ -384,6 +384,7 @@ CORE_TESTS += tests/unit/copy/check_archive_collections
 CORE_TESTS += tests/unit/copy/check_copy_batch
 CORE_TESTS += tests/unit/copy/check_copy_elements
 CORE_TESTS += tests/unit/copy/check_copy_reader
+CORE_TESTS += tests/unit/copy/check_queue_reader
 CORE_TESTS += tests/unit/copy/check_mirror_cut
 CORE_TESTS += tests/unit/copy/check_mirror_plan
 CORE_TESTS += tests/unit/copy/check_mirror_step

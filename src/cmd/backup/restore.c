@@ -28,7 +28,7 @@
 #define ID_MASK UINT64_C (0xfffffffffffe) // Of a backup's id, what the cluster keeps
 
 static struct {
-    bool abort, merge;
+    bool abort, merge, allow_eviction, yes;
 } s_options;
 
 //  Entries for a partition.
@@ -391,7 +391,7 @@ s_count_ap (restore_t *self, uint64_t *entries)
     bool good = tree != NULL;
     JSON_EACH (map, json_object_get (tree, "maps")) {
         uint64_t more = 0;
-        if (!good || strcmp (cluster_text (map, "mode"), "ap"))
+        if (!good || strcmp (cluster_text (map, "mode"), "ap") != 0)
             continue;
         int status = zgrid_client_size (self->tool->client, cluster_text (map, "name"), &more);
         good = status == ZGRID_OK || s_fail (self, status, NULL);
@@ -457,7 +457,7 @@ s_restore (restore_t *self)
             "cancel with zgrid restore --abort",
             restore_remedy (self->status));
     restore_count_evictions (self->tool, &self->plan);
-    if (there < self->lasting && !self->plan.evicted && !self->plan.idles) {
+    if (there < self->lasting && !self->plan.evictions.count && !self->plan.idles) {
         tool_complain (self->tool,
                        "%" PRIu64
                        " entries or parts of collections are missing, and clients are still locked "
@@ -568,7 +568,9 @@ s_check_and_restore (restore_t *self)
 {
     self->plan = (restore_plan_t) { .directory = self->folder,
                                     .manifest = &self->manifest,
-                                    .merge = s_options.merge };
+                                    .merge = s_options.merge,
+                                    .allows_eviction = s_options.allow_eviction,
+                                    .is_confirmed = s_options.yes };
     int code = restore_check (self->tool, &self->plan);
     if (code != EXIT_DONE)
         return code;
@@ -581,12 +583,17 @@ s_check_and_restore (restore_t *self)
     return restore_sum_up (self->tool, &self->plan, self->entries, 0, progress_now () - start);
 }
 
-COMMAND (restore, HELP_MAPS + 10, 0, 1, "DIR [--map MAP [--merge]] | restore --abort",
+COMMAND (restore, HELP_MAPS + 10, 0, 1,
+         "DIR [--map MAP [--merge]] [--allow-eviction] [--yes] | restore --abort",
          "Restore a backup into an empty cluster, or one map into a cluster in use", .uses_map = true,
          .skips_kept = true, .selects_map = true, .is_long = true,
          .examples = "restore backups/monday --map users",
          OPTIONS (FLAG ("abort", s_options.abort, "Discard an incomplete restore"),
-                  FLAG ("merge", s_options.merge, "Add the missing entries to a map that is not empty")))
+                  FLAG ("merge", s_options.merge, "Add the missing entries to a map that is not empty"),
+                  FLAG ("allow-eviction", s_options.allow_eviction,
+                        "Keep what fits if the cluster evicts entries"),
+                  FLAG ("yes", s_options.yes,
+                        "Confirm saved map settings that are weaker than the current ones")))
 {
     restore_t *self = calloc (1, sizeof *self);
     buf_t file = BUF_INIT;
@@ -596,7 +603,8 @@ COMMAND (restore, HELP_MAPS + 10, 0, 1, "DIR [--map MAP [--merge]] | restore --a
     int code = EXIT_USAGE;
     if (s_options.abort == (tool->operand_count == 1))
         tool_complain (tool, "restore requires either a backup directory or --abort");
-    else if (s_options.abort && (tool->map_explicit || s_options.merge))
+    else if (s_options.abort
+             && (tool->map_explicit || s_options.merge || s_options.allow_eviction || s_options.yes))
         tool_complain (tool,
                        "--abort cancels the restore of a whole cluster and takes no other option; to discard "
                        "a partly restored map, use zgrid --map MAP destroy --yes");

@@ -3,25 +3,26 @@
 #ifndef ZGRID_RESTORE_H_INCLUDED
 #define ZGRID_RESTORE_H_INCLUDED
 
+#include "cmd/transfer/evictions.h"
 #include "archive.h"
 
 //  What is known about a restore. With --map, everything refers to that map only.
 typedef struct {
     const char *directory;
     const archive_manifest_t *manifest;
-    bool merge;       // --merge was given
+    bool merge, allows_eviction, is_confirmed; // --merge, --allow-eviction and --yes
     json_t *cluster;  // The reply to CLUSTER before the restore
     json_t *settings; // With --map, the settings that the map will have, or NULL for the defaults
     bytes_t order;    // With --map, the request that declares the map, if the cluster needs it
     json_t *hidden;   // The maps for restore_is_hidden, each with the number of entries that are left out
     bool idles;       // A map deletes idle entries, so entries may disappear during the restore
     uint64_t value_max; // Of the cluster
-    uint64_t evictions_before, evicted;
-    bool evictions_unknown; // A member is missing from evictions_before
+    evictions_t evictions;
+    bool omits_hidden; // Entries in `hidden` are left out
 } restore_plan_t;
 
 //  restore_plan.c: verifies the backup, and checks that the cluster can take it. It changes nothing,
-//  and returns an exit code. The caller sets the first three fields, and clears the plan afterward.
+//  and returns an exit code. The caller sets the first five fields, and clears the plan afterward.
 int
 restore_check (tool_t *tool, restore_plan_t *plan);
 void
@@ -37,7 +38,7 @@ restore_is_hidden (const restore_plan_t *plan, bytes_t map, bool from_ap_file);
 const char *
 restore_remedy (int status);
 
-//  Sets `evicted` to the number of entries that the members have evicted since restore_check.
+//  Counts the entries that the whole cluster has evicted since restore_check.
 void
 restore_count_evictions (tool_t *tool, restore_plan_t *plan);
 

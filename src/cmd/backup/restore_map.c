@@ -152,6 +152,7 @@ restore_map (tool_t *tool, restore_plan_t *plan)
     self.target.outcome = s_on_outcome;
     self.target.arg = &self;
     self.target.collections.value_max = plan->value_max;
+    plan->evictions = evictions_begin (tool);
     good = good && s_copy (&self, plan);
     double seconds = progress_end (&self.progress);
     if (self.target.unkept)
@@ -161,7 +162,7 @@ restore_map (tool_t *tool, restore_plan_t *plan)
     archive_collections_clear (&self.collections);
     target_close (&self.target);
     if (good) {
-        restore_count_evictions (tool, plan);
+        evictions_end (&plan->evictions, tool);
         return restore_sum_up (tool, plan, self.restored, self.kept, seconds);
     }
     if (self.error.status != ZGRID_OK)

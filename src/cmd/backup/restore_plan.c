@@ -177,12 +177,13 @@ s_find_ap_maps (const tool_t *tool, restore_plan_t *plan, uint64_t entries)
 }
 
 static void
-s_warn_about_hidden (const tool_t *tool, const restore_plan_t *plan)
+s_warn_about_hidden (const tool_t *tool, restore_plan_t *plan)
 {
     const char *map;
     json_t *count;
     json_object_foreach (plan->hidden, map, count)
     {
+        plan->omits_hidden |= json_integer_value (count) > 0;
         if (json_integer_value (count))
             tool_warn (tool,
                        "%lld entries of map %s were hidden when it was declared AP, and are left out; to get "
@@ -192,15 +193,25 @@ s_warn_about_hidden (const tool_t *tool, const restore_plan_t *plan)
 }
 
 //  Restoring a whole cluster replaces the settings of the maps that have already been declared in it.
-static void
-s_warn_about_weakening (const tool_t *tool, const restore_plan_t *plan, json_t *saved)
+static bool
+s_check_weakening (const tool_t *tool, const restore_plan_t *plan)
 {
-    JSON_EACH (declared, json_object_get (plan->cluster, "maps"))
-        if (s_is_named (saved, cluster_text (declared, "name"))) {
-            map_settings_t before = map_settings_of (declared), after = map_settings_of (saved);
-            after.protected |= before.protected; // Such a map makes the restore fail instead
-            durability_warn_weakened (tool, cluster_text (declared, "name"), &before, &after);
-        }
+    mp_reader_t reader = mp_of (buf_bytes (&plan->manifest->orders));
+    bytes_t order;
+    bool weakens = false;
+    for (uint32_t at = 0; at < plan->manifest->orders_count && mp_raw (&reader, &order); at++) {
+        json_auto_t *saved = s_settings_of_order (order);
+        JSON_EACH (declared, json_object_get (plan->cluster, "maps"))
+            if (s_is_named (saved, cluster_text (declared, "name"))) {
+                map_settings_t before = map_settings_of (declared), after = map_settings_of (saved);
+                after.protected |= before.protected; // Such a map makes the restore fail instead
+                weakens |= durability_warn_weakened (tool, cluster_text (declared, "name"), &before, &after);
+            }
+    }
+    return !weakens || plan->is_confirmed
+           || tool_reject (tool,
+                           "the saved map settings protect data less than the current ones; rerun with "
+                           "--yes to confirm them, or restore each map with --map. Nothing was restored");
 }
 
 //  Reads the map settings in the backup. `entries` is the current size of the map that --map names. Returns
@@ -219,8 +230,6 @@ s_read_settings (const tool_t *tool, restore_plan_t *plan, s_contents_t *content
             saved_order = order;
             contents->found = true;
         }
-        if (!tool->map_explicit)
-            s_warn_about_weakening (tool, plan, map);
         if (!tool->map_explicit || map == saved)
             json_array_append (maps, map);
         json_decref (map);
@@ -404,23 +413,28 @@ s_check_size (const tool_t *tool, const char *what, size_t size, uint64_t limit)
     return size <= limit;
 }
 
-//  Exceeding a limit is an error unless entries are evicted.
+//  Exceeding a limit is an error unless entries are evicted, and the user has allowed that.
 static bool
-s_check_limit (const tool_t *tool, const char *limit, const char *unit, uint64_t needed, uint64_t room,
-               bool evicts)
+s_check_limit (const tool_t *tool, const restore_plan_t *plan, const char *limit, const char *unit,
+               uint64_t needed, uint64_t room, bool evicts)
 {
     if (needed <= room)
         return true;
     char text[200];
     snprintf (text, sizeof text, "the backup needs room for at least %" PRIu64 " %s, but %s leaves %" PRIu64,
               needed, unit, limit, room);
-    if (evicts)
+    if (evicts && plan->allows_eviction)
         tool_warn (tool, "%s, so entries will be evicted", text);
+    else if (evicts)
+        tool_complain (tool,
+                       "%s; raise the limit, or add --allow-eviction to keep what fits. Nothing was restored",
+                       text);
     else
         tool_complain (tool,
-                       "%s; raise the limit, or set the eviction policy lru or s3fifo. Nothing was restored",
+                       "%s; raise the limit, or set the eviction policy lru or s3fifo and add "
+                       "--allow-eviction. Nothing was restored",
                        text);
-    return evicts;
+    return evicts && plan->allows_eviction;
 }
 
 static uint64_t
@@ -444,17 +458,17 @@ s_check_room (const tool_t *tool, const restore_plan_t *plan, const s_contents_t
                       || (s_setting (plan->settings, "policy") == MAP_POLICY_NODE && capacity.evicts);
     return s_check_size (tool, "key", contents->largest_key, capacity.key_max)
            && s_check_size (tool, "value", contents->largest_value, capacity.value_max)
-           && s_check_limit (tool, "memory.limit or memory.process", "bytes including replicas",
+           && s_check_limit (tool, plan, "memory.limit or memory.process", "bytes including replicas",
                              contents->memory * replicas, s_left (capacity.bytes, capacity.used_bytes),
                              capacity.evicts)
-           && s_check_limit (tool, "memory.entries", "entries including replicas",
+           && s_check_limit (tool, plan, "memory.entries", "entries including replicas",
                              contents->entries * replicas, s_left (capacity.entries, capacity.used_entries),
                              capacity.evicts)
            && (!max_entries
-               || s_check_limit (tool, "the map's max_entries", "entries", contents->entries, max_entries,
-                                 map_evicts))
+               || s_check_limit (tool, plan, "the map's max_entries", "entries", contents->entries,
+                                 max_entries, map_evicts))
            && (!max_bytes
-               || s_check_limit (tool, "the map's max_bytes", "bytes", contents->memory, max_bytes,
+               || s_check_limit (tool, plan, "the map's max_bytes", "bytes", contents->memory, max_bytes,
                                  map_evicts));
 }
 
@@ -505,6 +519,8 @@ restore_check (tool_t *tool, restore_plan_t *plan)
                              "`zgrid upgrade finish`. Nothing was restored");
         return EXIT_REFUSED;
     }
+    if (!tool->map_explicit && !s_check_weakening (tool, plan))
+        return EXIT_USAGE;
     s_find_ap_maps (tool, plan, entries);
     s_contents_t contents = { .plan = plan,
                               .map = bytes_str (tool->map_explicit ? tool->map : NULL),
@@ -524,8 +540,7 @@ restore_check (tool_t *tool, restore_plan_t *plan)
     s_capacity_t capacity = s_capacity (tool, plan->cluster);
     plan->value_max = capacity.value_max;
     capacity.evicts = capacity.evicts || evicts;
-    plan->evictions_before = capacity.evicted;
-    plan->evictions_unknown = capacity.unanswered;
+    plan->evictions = (evictions_t) { capacity.evicts, !capacity.unanswered, capacity.evicted, 0 };
     return s_check_room (tool, plan, &contents, capacity) ? EXIT_DONE : EXIT_REFUSED;
 }
 
@@ -559,10 +574,8 @@ void
 restore_count_evictions (tool_t *tool, restore_plan_t *plan)
 {
     s_capacity_t capacity = s_capacity (tool, plan->cluster);
-    if (plan->evictions_unknown || capacity.unanswered)
-        tool_warn (tool, "cannot tell whether entries were evicted, because a member sent no statistics");
-    else
-        plan->evicted = s_left (capacity.evicted, plan->evictions_before);
+    plan->evictions.is_known &= !capacity.unanswered;
+    plan->evictions.count = plan->evictions.is_known ? s_left (capacity.evicted, plan->evictions.before) : 0;
 }
 
 int
@@ -573,21 +586,22 @@ restore_sum_up (const tool_t *tool, const restore_plan_t *plan, uint64_t entries
                           ? json_pack ("{s:I, s:f}", "entries", (json_int_t) entries, "seconds", seconds)
                           : NULL;
     archive_warn_about_transactions (plan->manifest, summary);
-    if (plan->evicted)
-        tool_warn (tool, "%" PRIu64 " entries were evicted during the restore to stay within a memory limit",
-                   plan->evicted);
+    int code = evictions_report (&plan->evictions, tool, plan->allows_eviction) && !plan->omits_hidden
+                   ? EXIT_DONE
+                   : EXIT_PARTLY;
     if (tool->json) {
-        if (plan->evicted)
-            json_object_set_new (summary, "evicted", json_integer ((json_int_t) plan->evicted));
+        if (plan->evictions.count)
+            json_object_set_new (summary, "evicted", json_integer ((json_int_t) plan->evictions.count));
         if (tool->map_explicit)
             json_object_update_new (summary,
                                     json_pack ("{s:s, s:I}", "map", tool->map, "kept", (json_int_t) kept));
-        return tool_print_json (summary);
+        int printed = tool_print_json (summary);
+        return printed == EXIT_DONE ? code : printed;
     }
     terminal_printf (stderr, "zgrid: restored %" PRIu64 " entries%s%s in %.2f s", entries,
                      tool->map_explicit ? " of map " : "", tool->map_explicit ? tool->map : "", seconds);
     if (kept)
         fprintf (stderr, "; %" PRIu64 " keys already existed and were not changed", kept);
     fputc ('\n', stderr);
-    return EXIT_DONE;
+    return code;
 }

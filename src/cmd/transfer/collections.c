@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <sodium.h>
 
+#include "base/mem.h"
 #include "host/clocks.h"
 
 //  An EXEC is limited to 1,024 records, and its reply to limits.value_max. Counting each stream entry as
@@ -30,7 +31,7 @@ typedef struct {
     size_t received;
     uint64_t sent_at;
     uint64_t held_version; // 0: queries read the present state
-    bool is_holding, out_of_memory;
+    bool is_holding, is_pinned, out_of_memory;
 } s_connection_t;
 
 static void
@@ -41,13 +42,15 @@ s_send (void *arg, bytes_t key, const bytes_t *words, uint32_t count)
         zgrid_pipeline_reset (self->pipeline);
     self->received = 0;
     const char *op = bytes_is (*words, "TYPE") ? "EXISTS" : bytes_is (*words, "PTTL") ? "TTL" : NULL;
+    bool is_jobs = bytes_is (*words, "JOBS");
     buf_reset (&self->words);
     wire_add_array (&self->words, count);
     while (count--)
         wire_add_bytes (&self->words, *words++);
     zgrid_bytes_t name = s_public (key), value = s_public (buf_bytes (&self->words));
     zgrid_options_t options = ZGRID_OPTIONS_INIT;
-    options.as_of = self->is_holding && !op ? &self->held_version : NULL;
+    options.as_of = self->is_holding && !op && (!is_jobs || self->is_pinned) ? &self->held_version : NULL;
+    op = is_jobs ? "JOBS" : op;
     self->out_of_memory |= self->words.failed
                            || zgrid_pipeline_call (self->pipeline, op ? op : "QUERY", self->map, &name,
                                                    op ? NULL : &value, &options)
@@ -65,12 +68,7 @@ s_receive (void *arg, const char *command, copy_reply_t *reply)
         (void) zgrid_pipeline_execute (self->pipeline, 0); // Each request has its own status
     }
     const zgrid_entry_t *entry = zgrid_pipeline_entry (self->pipeline, self->received++);
-    int status = entry->status;
-    //  A query takes a missing key for an empty collection, except that XINFO fails with MISMATCH
-    bool is_query = strcmp (command, "TYPE") != 0 && strcmp (command, "PTTL") != 0;
-    if (status == ZGRID_WRONGTYPE || status == ZGRID_MISMATCH
-        || (status == ZGRID_OK && is_query && entry->version == 0))
-        status = ZGRID_NOTFOUND;
+    int status = copy_reply_status (command, entry->status, entry->version);
     *reply = (copy_reply_t) { status, bytes_of (entry->value.data, entry->value.size), entry->integer,
                               entry->version, self->sent_at };
     return status == ZGRID_OK || status == ZGRID_NOTFOUND || status == ZGRID_TOOBIG
@@ -101,20 +99,50 @@ s_release (void *arg, bool *is_intact)
     return true;
 }
 
+static void
+s_pin (void *arg, const uint64_t *version)
+{
+    s_connection_t *self = arg;
+    self->is_holding = self->is_pinned = version != nullptr;
+    self->held_version = version ? *version : 0;
+}
+
+bool
+collections_connect (copy_connection_t *connection, zgrid_client_t *client, const char *map,
+                     copy_error_t *error)
+{
+    s_connection_t *self = mem_alloc (sizeof *self);
+    if (!self)
+        return copy_out_of_memory (error);
+    *self = (s_connection_t) { .pipeline = zgrid_pipeline_new (client), .map = map, .error = error };
+    *connection = (copy_connection_t) { s_send, s_receive, self, s_hold, s_release, false, s_pin };
+    if (self->pipeline)
+        return true;
+    mem_free (self);
+    return copy_out_of_memory (error);
+}
+
+void
+collections_disconnect (copy_connection_t *connection)
+{
+    s_connection_t *self = connection->arg;
+    zgrid_pipeline_destroy (&self->pipeline);
+    buf_clear (&self->words);
+    mem_free (self);
+}
+
 bool
 collections_read (zgrid_client_t *client, const char *map, const copy_batch_t *keys,
                   copy_read_options_t options, copy_entry_fn *visit, void *arg, copy_error_t *error)
 {
+    copy_connection_t connection;
     if (keys->count == 0)
         return true;
-    s_connection_t self = { .pipeline = zgrid_pipeline_new (client), .map = map, .error = error };
+    if (!collections_connect (&connection, client, map, error))
+        return false;
     options.finds_queues = true;
-    bool good = (self.pipeline || copy_out_of_memory (error))
-                && copy_read_collections (
-                    &(copy_connection_t) { s_send, s_receive, &self, s_hold, s_release, false }, keys,
-                    &options, visit, arg, error);
-    zgrid_pipeline_destroy (&self.pipeline);
-    buf_clear (&self.words);
+    bool good = copy_read_collections (&connection, keys, &options, visit, arg, error);
+    collections_disconnect (&connection);
     return good;
 }
 

@@ -10,6 +10,13 @@
 #include "cmd/transfer/copy/copy_reader.h"
 #include "protocol/wire.h"
 
+//  Opens a connection that reads from a map.
+[[nodiscard]] bool
+collections_connect (copy_connection_t *connection, zgrid_client_t *client, const char *map,
+                     copy_error_t *error);
+void
+collections_disconnect (copy_connection_t *connection);
+
 //  Reads the keys from a map (copy_reader.h). The message of an error does not name the map.
 bool
 collections_read (zgrid_client_t *client, const char *map, const copy_batch_t *keys,

@@ -15,11 +15,14 @@
 #include "cmd/zgrid/terminal/progress.h"
 #include "data/old_formats/old_hash.h"
 #include "host/clocks.h"
+#include "monitoring/http/tree.h"
+#include "protocol/feature.h"
 #include "protocol/queue_keys.h"
 #include "collections.h"
 #include "dump_queues.h"
 #include "input_entry.h"
 #include "kept_note.h"
+#include "lease_watch.h"
 #include "zgrid_collection.h"
 
 #define BATCH_RECORDS 512
@@ -49,7 +52,9 @@ typedef struct {
     uint32_t part;            // The number of lines of the current collection
     uint64_t incomplete;      // Collections that were left out or may be inconsistent
     dump_queues_t queues;
-    bool is_deferred; // The current collection is among them
+    bool is_deferred;     // The current collection is among them
+    bool exports_leases;  // The cluster's format level allows that
+    lease_watch_t leases; // Otherwise this finds them
 } dump_t;
 
 static void
@@ -228,7 +233,7 @@ s_print_page (void *arg, const copy_entry_t *page, const char *unsupported)
     dump_t *self = arg;
     bool last = page->present && !page->more;
     if (unsupported)
-        s_warn (self, page->key, page->is_queue ? "is incomplete" : "was left out", unsupported);
+        s_warn (self, page->key, "was left out", unsupported);
     if (last && page->changed)
         s_warn (self, page->key, "may have missing or repeated elements",
                 "it was written during the dump; stop its writers, or use `zgrid backup`");
@@ -258,11 +263,23 @@ s_print_page (void *arg, const copy_entry_t *page, const char *unsupported)
     return false;
 }
 
+static void
+s_reject_for_csv (dump_t *self, bytes_t key)
+{
+    s_warn (self, key, "was left out",
+            "CSV cannot hold a hash, list, set, sorted set or stream; use --format jsonl");
+}
+
 //  Queues are printed last, with their leased jobs.
 static bool
 s_print_or_defer (void *arg, const copy_entry_t *page, const char *unsupported)
 {
     dump_t *self = arg;
+    if (s_options.format == FORMAT_CSV) {
+        if (page->present && !page->continued)
+            s_reject_for_csv (self, page->key);
+        return true;
+    }
     if (!page->continued)
         self->is_deferred = dump_queues_accepts (page);
     if (!self->is_deferred)
@@ -277,9 +294,20 @@ static bool
 s_print_collections (dump_t *self)
 {
     copy_error_t error = { .status = ZGRID_OK };
-    bool good = collections_read (self->tool->client, self->tool->map, &self->collections,
-                                  (copy_read_options_t) { .accepts_changed = true }, s_print_or_defer, self,
-                                  &error);
+    copy_batch_t leased = { .count = 0 };
+    const copy_read_options_t options = { .keys_only = s_options.format == FORMAT_CSV,
+                                          .accepts_changed = true,
+                                          .leased = self->exports_leases ? &leased : nullptr };
+    bool good = collections_read (self->tool->client, self->tool->map, &self->collections, options,
+                                  s_print_or_defer, self, &error);
+    for (uint32_t at = 0; good && at < leased.count; at++) {
+        bytes_t key = copy_batch_get (&leased, at).key;
+        if (s_options.format == FORMAT_CSV)
+            s_reject_for_csv (self, key);
+        else
+            good = dump_queues_add (&self->queues, key) || copy_out_of_memory (&error);
+    }
+    copy_batch_clear (&leased);
     if (error.status != ZGRID_OK)
         s_fail (self, error.status, error.text);
     return good;
@@ -288,12 +316,7 @@ s_print_collections (dump_t *self)
 static void
 s_note_collection (dump_t *self, bytes_t key)
 {
-    if (copy_key_is_temporary (key))
-        return;
-    if (s_options.format == FORMAT_CSV)
-        s_warn (self, key, "was left out",
-                "CSV cannot hold a hash, list, set, sorted set or stream; use --format jsonl");
-    else if (!copy_batch_add (&self->collections, &(copy_entry_t) { .key = key }))
+    if (!copy_key_is_temporary (key) && !copy_batch_add (&self->collections, &(copy_entry_t) { .key = key }))
         s_fail (self, ZGRID_NOMEM, NULL);
 }
 
@@ -321,7 +344,8 @@ s_batch (dump_t *self)
         if (entry->status == ZGRID_OK) {
             good = s_print (self, self->keys[at], entry);
             self->dumped++;
-        } else if (entry->status == ZGRID_WRONGTYPE)
+        } else if (entry->status == ZGRID_WRONGTYPE
+                   || (entry->status == ZGRID_NOTFOUND && self->exports_leases)) // It may be leased
             s_note_collection (self, bytes_of (self->keys[at].data, self->keys[at].size));
         else if (entry->status != ZGRID_NOTFOUND) { // Removed since the scan
             s_fail (self, entry->status, entry->error);
@@ -340,25 +364,6 @@ s_batch (dump_t *self)
     self->count = 0;
     progress_show (&self->progress, self->dumped, 0);
     return good;
-}
-
-static bool
-s_reject_queue (void *arg, const copy_entry_t *page, const char *unsupported)
-{
-    (void) unsupported;
-    s_note_collection (arg, page->key);
-    return true;
-}
-
-static void
-s_print_queues (dump_t *self, copy_error_t *error)
-{
-    bool good = (s_options.format == FORMAT_CSV || dump_queues_find (&self->queues, "queue", error))
-                && dump_queues_find (&self->queues, QUEUE_SCAN_TYPE, error);
-    if (good && s_options.format == FORMAT_CSV)
-        (void) dump_queues_list (&self->queues, s_reject_queue, self, error);
-    else if (good)
-        (void) dump_queues_read (&self->queues, s_print_page, self, error);
 }
 
 //  Returns false if there is no point in reading further.
@@ -389,8 +394,14 @@ s_print_keys (dump_t *self)
     return s_batch (self) && good;
 }
 
-//  A queue has no key while all its jobs are leased. Its jobs can return or be taken during the scan, which
-//  may take long, so leases are listed before it, and both queues and leases after it.
+static bool
+s_watch_leases (dump_t *self, copy_error_t *error)
+{
+    return self->exports_leases
+           || lease_watch_update (&self->leases, self->tool->client, self->tool->map, nullptr, nullptr,
+                                  error);
+}
+
 static void
 s_dump (dump_t *self)
 {
@@ -398,9 +409,14 @@ s_dump (dump_t *self)
     //  Without the byte order mark, Excel would not read the file as UTF-8
     if (s_options.format == FORMAT_CSV)
         fputs ("\xef\xbb\xbf" TABLE_DUMP_HEADER "\r\n", stdout);
-    (void) dump_queues_find (&self->queues, QUEUE_SCAN_TYPE, &error);
-    if (s_print_keys (self) && error.status == ZGRID_OK)
-        s_print_queues (self, &error);
+    (void) s_watch_leases (self, &error); // After a failure, the keys are still worth having
+    if (s_print_keys (self)
+        && (s_options.format == FORMAT_CSV || dump_queues_read (&self->queues, s_print_page, self, &error))
+        && error.status == ZGRID_OK)
+        (void) s_watch_leases (self, &error);
+    for (uint32_t at = 0; at < self->leases.keys.count; at++)
+        s_warn (self, copy_batch_get (&self->leases.keys, at).key, "may lack its leased jobs",
+                LEASE_WATCH_ADVICE);
     if (error.status != ZGRID_OK)
         s_fail (self, error.status, error.text);
 }
@@ -415,13 +431,21 @@ COMMAND (dump, HELP_MAPS + 5, 0, 0, "[--format jsonl|csv|resp] [--mark-queues]",
     if (s_options.format == FORMAT_RESP && s_options.mark_queues)
         return tool_complain (tool,
                               "Redis has no native queues; remove --mark-queues, or use --format jsonl");
+    zgrid_entry_t reply;
+    int status = zgrid_client_call (tool->client, "HELLO", tool->map, nullptr, nullptr, nullptr, &reply);
+    if (status != ZGRID_OK)
+        return tool_fail_client (tool, status);
     dump_t *self = calloc (1, sizeof *self);
     if (!self)
         return tool_fail (tool, ZGRID_NOMEM, NULL);
     self->tool = tool;
+    self->exports_leases = tree_number (bytes_of (reply.value.data, reply.value.size), "level")
+                           >= FEATURE_LEASE_EXPORT;
     self->queues = (dump_queues_t) { tool->client, tool->map,
-                                     .drops_delays = s_options.format == FORMAT_RESP };
+                                     .schedule = s_options.format == FORMAT_RESP ? SCHEDULE_MERGED
+                                                                                 : SCHEDULE_SEPARATE };
     zgrid_iterator_options_t options = ZGRID_ITERATOR_OPTIONS_INIT;
+    options.type = self->exports_leases ? QUEUE_SCAN_ALL : nullptr;
     self->iterator = zgrid_iterator_open (tool->client, tool->map, &options);
     self->pipeline = zgrid_pipeline_new (tool->client);
     progress_begin (&self->progress, "dumped", 0, tool->json);
@@ -441,6 +465,7 @@ COMMAND (dump, HELP_MAPS + 5, 0, 0, "[--format jsonl|csv|resp] [--mark-queues]",
     zgrid_iterator_destroy (&self->iterator);
     copy_batch_clear (&self->collections);
     dump_queues_close (&self->queues);
+    lease_watch_clear (&self->leases);
     buf_clear (&self->resp.out);
     buf_clear (&self->row);
     buf_clear (&self->base64);

@@ -12,10 +12,9 @@
 
 #define WAIT_MS 100
 #define INSPECT_INTERVAL 0.5 // Seconds
-#define DATABASES_MAX 1024   // The most that a gateway can serve
 
 static struct {
-    bool yes, check_only, follow, replace;
+    bool yes, check_only, follow, replace, allow_replica;
 } s_options;
 
 static const char *
@@ -108,7 +107,7 @@ s_add_empty_databases (import_t *self)
     source_t *source = self->source;
     if (source->address.olric || source->cluster || *source->address.path)
         return true;
-    for (unsigned number = 1; number < DATABASES_MAX; number++) {
+    for (unsigned number = 1; number < SOURCE_DATABASES_MAX; number++) {
         import_map_t map = { .exclusive = false };
         bool exists;
         uint64_t size = 0;
@@ -270,7 +269,8 @@ s_verify (import_t *self, uint64_t first_revision)
 {
     source_t *source = self->source;
     import_enter_stage (self, IMPORT_VERIFYING);
-    if (!source->ops->inspect (source) || !s_add_new_maps (self))
+    if (!source->ops->inspect (source) || !source_redis_add_leased_databases (source)
+        || !s_add_new_maps (self))
         return false;
     bool unchanged = !s_options.follow && first_revision && first_revision == source->revision;
     s_begin_progress (self, "verified", true);
@@ -295,15 +295,15 @@ s_check (import_t *self)
     return s_compare_counts (self) && import_audit (self, false);
 }
 
-static void
-s_warn_about_source (const import_t *self)
+//  Verification reads the same replica, so it cannot notice that the replica is behind.
+static bool
+s_check_role (import_t *self)
 {
-    const source_t *source = self->source;
-    if (source->nodes[0].role.is_replica)
-        tool_warn (self->tool, "the source is a replica, so it may lack the latest writes; before you switch "
-                               "over, check that it has caught up with its primary");
-    if (source->is_zgrid)
-        tool_warn (self->tool, "kept entries and owned tables are not copied; their owners put them back");
+    return !self->source->nodes[0].role.is_replica || s_options.allow_replica || s_options.check_only
+           || copy_fail (
+               &self->error, ZGRID_MALFORMED,
+               "the source is a replica, so it may lack the latest writes; import from its primary, "
+               "or add --allow-replica and check that it has caught up before you switch over");
 }
 
 static bool
@@ -324,11 +324,14 @@ s_import (import_t *self)
         return false;
     self->source->ops = self->source->address.olric ? &source_olric : &source_redis;
     s_begin_progress (self, "checked", false);
-    if (!self->source->ops->inspect (self->source) || !target_open (&self->target, tool->client, &self->error)
+    if (!self->source->ops->inspect (self->source) || !s_check_role (self)
+        || !target_open (&self->target, tool->client, &self->error)
         || ((s_options.follow || s_options.replace) && !s_add_empty_databases (self))
-        || !s_add_new_maps (self))
+        || !source_redis_add_leased_databases (self->source) || !s_add_new_maps (self)
+        || !import_watch_leases (self))
         return false;
-    s_warn_about_source (self);
+    if (self->source->is_zgrid)
+        tool_warn (tool, "kept entries and owned tables are not copied; their owners put them back");
     if (self->removes_most && !s_options.check_only
         && !removal_count_down (s_options.yes, s_keep_source_alive, self->source))
         return false;
@@ -428,13 +431,15 @@ s_report (const import_t *self, double seconds)
     return self->skipped || self->different || self->missing || self->incompatible ? EXIT_PARTLY : EXIT_DONE;
 }
 
-COMMAND (import, HELP_MAPS + 6, 1, 1, "URL|FILE [--check] [--follow] [--replace [--yes]]",
+COMMAND (import, HELP_MAPS + 6, 1, 1, "URL|FILE [--check] [--follow] [--replace [--yes]] [--allow-replica]",
          "Copy the data of Redis, Valkey or Olric, or of an RDB or AOF file", .uses_map = true,
          .skips_kept = true, .is_long = true, .examples = "import redis://old-server:6379 --follow",
          OPTIONS (FLAG ("yes", s_options.yes, "Skip the countdown before entries are deleted"),
                   FLAG ("check", s_options.check_only, "List what will not work as before, and copy nothing"),
                   FLAG ("follow", s_options.follow, "Keep copying changes until interrupted"),
-                  FLAG ("replace", s_options.replace, "Delete the keys that the source does not have")))
+                  FLAG ("replace", s_options.replace, "Delete the keys that the source does not have"),
+                  FLAG ("allow-replica", s_options.allow_replica,
+                        "Accept a replica, which may lack the latest writes")))
 {
     import_t self = { .tool = tool, .follow = s_options.follow };
     double start = progress_now ();
@@ -449,6 +454,7 @@ COMMAND (import, HELP_MAPS + 6, 1, 1, "URL|FILE [--check] [--follow] [--replace 
         copy_batch_clear (&self.maps[at].streams);
     }
     mem_free (self.maps);
+    import_leases_destroy (&self.leases);
     target_close (&self.target);
     source_destroy (&self.source);
     return code;

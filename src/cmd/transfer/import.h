@@ -26,6 +26,8 @@ typedef struct {
     uint32_t distinct_streams; // When they were last counted
 } import_map_t;
 
+typedef struct import_leases import_leases_t;
+
 typedef struct {
     const tool_t *tool;
     copy_error_t error;
@@ -37,6 +39,7 @@ typedef struct {
     bool removes_most; // --replace will delete most of a map
     bool following; // The passes must take the source's changes as they go
     source_changes_t changes;
+    import_leases_t *leases; // NULL unless the source is a zgrid server that cannot export them
     progress_t progress;
     uint64_t done; // Keys, for the progress display
     uint64_t copied, changed, verified, skipped, different;
@@ -94,6 +97,21 @@ import_audit (import_t *self, bool is_preview);
 //  Lists the commands and settings that the source uses and zgrid lacks.
 bool
 import_audit_usage (import_t *self);
+
+//  ------------------------------------------------------------------------------------------------
+//  import_leases.c
+
+//  Starts or continues to look for leases in a zgrid source that cannot export them.
+[[nodiscard]] bool
+import_watch_leases (import_t *self);
+
+//  Reports the keys of a zgrid source whose leased elements are not in the copy.
+typedef void (import_problem_fn) (void *arg, bytes_t key, const char *reason);
+[[nodiscard]] bool
+import_audit_leases (import_t *self, import_problem_fn *report, void *arg);
+
+void
+import_leases_destroy (import_leases_t **self_p);
 
 //  ------------------------------------------------------------------------------------------------
 //  import_signals.c

@@ -7,7 +7,6 @@
 #include "base/text/text.h"
 #include "cmd/transfer/copy/source_format.h"
 #include "cmd/zgrid/queries/cluster.h"
-#include "protocol/queue_keys.h"
 #include "import.h"
 
 #define PREVIEW_WARNINGS_MAX 20
@@ -85,23 +84,10 @@ s_check_database_number (s_audit_t *self, const source_keyspace_t *keyspace, uin
     s_report (self, bytes_str (""), reason);
 }
 
-//  Redis commands cannot read the leased jobs of a zgrid source.
-static bool
-s_audit_leases (s_audit_t *self, source_node_t *node, const source_keyspace_t *keyspace)
+static void
+s_on_lease (void *arg, bytes_t key, const char *reason)
 {
-    source_t *source = self->import->source;
-    source_page_t page = SOURCE_PAGE_INIT;
-    bool good = source_redis_select (node, keyspace->name);
-    while (good && !page.last && !page.keys.count) {
-        resp_client_command (node->client, "SCAN", page.cursor, "COUNT", "10000", "TYPE", QUEUE_SCAN_TYPE);
-        good = source_read_page (source, node->client, "SCAN", &page) && source_keep_alive (source, nullptr);
-    }
-    if (good && page.keys.count)
-        s_report (
-            self, copy_batch_get (&page.keys, 0).key,
-            "an import cannot read leased jobs; wait until the workers have finished, or use `zgrid mirror`");
-    copy_batch_clear (&page.keys);
-    return good;
+    s_report (arg, key, reason);
 }
 
 static bool
@@ -117,10 +103,6 @@ s_audit_databases (s_audit_t *self)
         s_check_database_number (self, keyspace, databases);
         if (!source_find_field_ttls (import->source, keyspace, s_on_field_ttl, self))
             return false;
-        source_node_t *nodes = import->source->nodes;
-        for (uint32_t node = 0; import->source->is_zgrid && node < import->source->node_count; node++)
-            if (nodes[node].primary && !s_audit_leases (self, &nodes[node], keyspace))
-                return false;
     }
     self->map = "";
     return true;
@@ -203,8 +185,8 @@ import_audit (import_t *import, bool is_preview)
         return true;
     if (!s_audit_databases (&self))
         return false;
-    if (!s_is_redis (source))
-        return true;
+    if (source->is_zgrid)
+        return import_audit_leases (import, s_on_lease, &self);
     for (uint32_t at = 0; source->cluster && at < source->node_count; at++)
         if (source->nodes[at].primary && !s_audit_migrations (&self, source->nodes[at].client))
             return false;

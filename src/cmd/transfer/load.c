@@ -16,6 +16,7 @@
 #include "cmd/zgrid/terminal/progress.h"
 #include "data/collections/unswept_hash.h"
 #include "host/clocks.h"
+#include "evictions.h"
 #include "input_entry.h"
 #include "target.h"
 
@@ -26,6 +27,7 @@
 static struct {
     const char *key_column, *value_column, *header, *separator, *encoding;
     unsigned format, quotes;
+    bool allow_duplicates, allow_eviction;
 } s_options;
 
 typedef enum { FORMAT_AUTO, FORMAT_CSV, FORMAT_JSONL, FORMAT_TSV } format_t; // In the order of --format
@@ -403,9 +405,6 @@ s_note_layout (const load_t *self)
         s_note (self, line, "the header has a space after each separator, so such spaces are not stored");
     if (columns->whole_row && !self->options.value_column)
         s_note (self, line, "storing each row as a JSON object; use --value-column to store one cell");
-    if (columns->ignored)
-        s_note (self, line, "ignoring %zu other column%s; use --value-column '*' to store each row as JSON",
-                columns->ignored, columns->ignored == 1 ? "" : "s");
 }
 
 //  Returns false if a tab-separated line in the sample can be read in two ways.
@@ -443,6 +442,14 @@ s_examine_table (load_t *self, bytes_t text, bool last)
     bool good = layout->pairs || csv_count (&layout->first) == 0
                 || table_columns_select (&self->table.columns, layout, &self->options, &why)
                 || s_refuse_file (self, layout->first_line, buf_bytes (&why));
+    size_t ignored = self->table.columns.ignored;
+    if (good && ignored) {
+        text_printf (&why,
+                     "%zu other column%s would be left out; choose the one to store with --value-column, or "
+                     "use --value-column '*' to store each row as JSON",
+                     ignored, ignored == 1 ? "" : "s");
+        good = s_refuse_file (self, layout->first_line, buf_bytes (&why));
+    }
     buf_clear (&why);
     good = good && (!layout->pairs || s_examine_pairs (self, text, last));
     if (good)
@@ -504,12 +511,15 @@ s_examine (load_t *self)
         self->format = FORMAT_JSONL;
     if (self->format != FORMAT_JSONL)
         return s_examine_table (self, text, last);
-    const char *const unused[] = { s_options.header ? "header" : NULL,
+    const char *const unused[] = { self->options.header == TABLE_HEADER_YES ? "header" : NULL,
                                    s_options.separator ? "separator" : NULL,
-                                   s_options.quotes != QUOTES_AUTO ? "quotes" : NULL };
+                                   s_options.quotes == QUOTES_REMOVE ? "quotes" : NULL };
     for (size_t at = 0; at < sizeof unused / sizeof *unused; at++)
         if (unused[at])
-            tool_warn (tool, "--%s has no effect on JSON Lines", unused[at]);
+            return tool_reject (
+                tool,
+                "--%s has no effect on JSON Lines; remove it, or choose another --format. Nothing was loaded",
+                unused[at]);
     return true;
 }
 
@@ -517,7 +527,7 @@ s_examine (load_t *self)
 
 //  Prints the result. Returns the exit code.
 static int
-s_sum_up (load_t *self, bool broken)
+s_sum_up (load_t *self, bool is_incomplete)
 {
     double seconds = progress_end (&self->progress);
     if (self->tool->json)
@@ -531,7 +541,7 @@ s_sum_up (load_t *self, bool broken)
                  self->loaded, seconds, (double) self->loaded / seconds, self->wrong, self->refused);
     if (self->refused && !self->loaded && !self->wrong)
         return tool_exit_code (self->first_status);
-    return self->refused || self->wrong || broken ? EXIT_PARTLY : EXIT_DONE;
+    return self->refused || self->wrong || is_incomplete ? EXIT_PARTLY : EXIT_DONE;
 }
 
 static int
@@ -542,6 +552,7 @@ s_load (load_t *self)
     progress_begin (&self->progress, "loaded", known ? (uint64_t) info.st_size : 0, self->tool->json);
     if (!s_examine (self))
         return EXIT_USAGE;
+    evictions_t evictions = evictions_begin (self->tool);
     if (self->format == FORMAT_CSV)
         s_load_rows (self);
     else
@@ -560,12 +571,16 @@ s_load (load_t *self)
     if (self->duplicates)
         s_note (self, self->first_duplicate,
                 "this row repeats an earlier key (duplicates found: %" PRIu64
-                "); the last row of each key is kept",
-                self->duplicates);
+                "); only the last row of each key is kept%s",
+                self->duplicates,
+                s_options.allow_duplicates ? "" : ", so check --key-column, or add --allow-duplicates");
     if (self->stopped)
         tool_complain (self->tool, "%s: stopped after line %" PRIu64 " because no server is responding",
                        self->file, self->lines.number);
-    return s_sum_up (self, broken);
+    else
+        evictions_end (&evictions, self->tool);
+    bool has_all = self->stopped || evictions_report (&evictions, self->tool, s_options.allow_eviction);
+    return s_sum_up (self, broken || !has_all || (self->duplicates && !s_options.allow_duplicates));
 }
 
 //  Returns false after reporting an invalid option.
@@ -604,23 +619,26 @@ s_parse_options (load_t *self)
     return false;
 }
 
-COMMAND (load, HELP_MAPS + 4, 1, 1,
-         "FILE [--format auto|csv|jsonl|tsv] [--key-column COLUMN] [--value-column COLUMN] [--header "
-         "auto|yes|no] [--separator CHARACTER] [--encoding ENCODING] [--quotes auto|keep|remove]",
-         "Import entries from a CSV, JSON Lines or tab-separated file", .uses_map = true, .is_long = true,
-         .examples = "--map users load users.csv --key-column id",
-         OPTIONS (CHOICE ("format", "auto|csv|jsonl|tsv", s_options.format, "Input format"),
-                  CHOICE ("quotes", "auto|keep|remove", s_options.quotes, "How to treat quotes around cells"),
-                  STRING ("key-column", "COLUMN", s_options.key_column,
-                          "Name or number of the column or JSON field that holds the key"),
-                  STRING ("value-column", "COLUMN", s_options.value_column,
-                          "The same for the value; * stores the whole row as JSON"),
-                  STRING ("header", "auto|yes|no", s_options.header,
-                          "Whether the first row names the columns"),
-                  STRING ("separator", "CHARACTER", s_options.separator,
-                          "Character between the cells of a CSV file, or the word tab"),
-                  STRING ("encoding", "ENCODING", s_options.encoding,
-                          "Character encoding of the file, such as windows-1252")))
+COMMAND (
+    load, HELP_MAPS + 4, 1, 1,
+    "FILE [--format auto|csv|jsonl|tsv] [--key-column COLUMN] [--value-column COLUMN] [--header "
+    "auto|yes|no] [--separator CHARACTER] [--encoding ENCODING] [--quotes auto|keep|remove] "
+    "[--allow-duplicates] [--allow-eviction]",
+    "Import entries from a CSV, JSON Lines or tab-separated file", .uses_map = true, .is_long = true,
+    .examples = "--map users load users.csv --key-column id",
+    OPTIONS (CHOICE ("format", "auto|csv|jsonl|tsv", s_options.format, "Input format"),
+             CHOICE ("quotes", "auto|keep|remove", s_options.quotes, "How to treat quotes around cells"),
+             STRING ("key-column", "COLUMN", s_options.key_column,
+                     "Name or number of the column or JSON field that holds the key"),
+             STRING ("value-column", "COLUMN", s_options.value_column,
+                     "The same for the value; * stores the whole row as JSON"),
+             STRING ("header", "auto|yes|no", s_options.header, "Whether the first row names the columns"),
+             STRING ("separator", "CHARACTER", s_options.separator,
+                     "Character between the cells of a CSV file, or the word tab"),
+             STRING ("encoding", "ENCODING", s_options.encoding,
+                     "Character encoding of the file, such as windows-1252"),
+             FLAG ("allow-duplicates", s_options.allow_duplicates, "Succeed even if rows have the same key"),
+             FLAG ("allow-eviction", s_options.allow_eviction, "Succeed even if the map evicts entries")))
 {
     load_t *self = calloc (1, sizeof *self);
     if (!self)

@@ -12,6 +12,7 @@
 
 #define SOURCE_PAGE_KEYS 1000 // The most keys that are read with one round trip
 #define SOURCE_NODES_MAX 1024
+#define SOURCE_DATABASES_MAX 1024 // The most that a gateway can serve
 
 //  A Redis database or an Olric DMap.
 typedef struct {
@@ -77,6 +78,7 @@ struct source {
     source_rdb_t *rdb; // Set if the source is a file
     uint64_t roles_checked_at;
     bool cluster, is_zgrid;
+    bool exports_leases; // It is a zgrid server that accepts ZGRID.EXPORT
     uint16_t slot_owners[SLOT_COUNT];
     uint64_t swaps; // A checksum of the SWAPDB counters
     //  Olric
@@ -108,6 +110,14 @@ source_add_keyspace (source_t *self, const source_keyspace_t *found);
 //  Adds a Redis database without counting any keys.
 bool
 source_add_database (source_t *self, const char *number);
+
+//  Adds the databases of a zgrid source that have leased elements. `inspect` misses those without keys.
+[[nodiscard]] bool
+source_redis_add_leased_databases (source_t *self);
+
+//  Reports the keys that have leased elements but now hold another type, as unsupported.
+[[nodiscard]] bool
+source_redis_find_displaced (source_t *self, const source_keyspace_t *keyspace, const source_sink_t *sink);
 
 //  Fails if a Redis server is a replica without a link, or no longer has the same role and data set. If it
 //  succeeds, everything that has been read so far came from the original data. It can be called while replies
@@ -207,6 +217,10 @@ source_redis_scan (source_t *self, const source_keyspace_t *keyspace, const sour
 bool
 source_redis_read (source_t *self, const source_keyspace_t *keyspace, const copy_batch_t *keys,
                    const source_sink_t *sink);
+
+//  Reads the next page of the keys that have leases in the selected database.
+[[nodiscard]] bool
+source_redis_scan_leases (source_t *self, source_node_t *node, source_page_t *page);
 
 //  Selects a database on a connection that has no replies pending.
 bool

@@ -55,6 +55,24 @@ s_find_primaries (source_t *self)
     return source_set_layout (self, hash_bytes (bytes_of (self->slot_owners, sizeof self->slot_owners)));
 }
 
+//  Every primary is asked, because all but one may redirect the command without looking at the format level.
+static bool
+s_probe_export (source_t *self)
+{
+    self->exports_leases = self->is_zgrid;
+    for (uint32_t at = 0; self->exports_leases && at < self->node_count; at++) {
+        resp_client_t *client = self->nodes[at].client;
+        resp_token_t token;
+        resp_client_command (client, "ZGRID.EXPORT", "-", "NOW", "JOBS");
+        if (!resp_client_next (client, &token)
+            || (token.type == TOKEN_ARRAY && !resp_client_skip (client, token.number)))
+            return false;
+        self->exports_leases = token.type != TOKEN_ERROR
+                               || !bytes_strip_prefix (&token.text, "ERR unknown command");
+    }
+    return true;
+}
+
 static bool
 s_identify (source_t *self)
 {
@@ -73,7 +91,7 @@ s_identify (source_t *self)
     self->cluster = bytes_is (source_info_field (info, "cluster_enabled"), "1");
     self->is_zgrid = source_info_field (info, "zgrid_version").size > 0;
     const char *database = *self->address.path ? self->address.path : "0";
-    if (self->cluster && strcmp (database, "0") != 0)
+    if (self->cluster && !self->is_zgrid && strcmp (database, "0") != 0)
         return copy_fail (self->config.error, ZGRID_MALFORMED,
                           "a Redis Cluster has only database 0; remove the number from the URL");
     return source_redis_select (&self->nodes[0], database) && source_add_database (self, database);
@@ -138,7 +156,8 @@ s_count_keys (source_t *self, source_node_t *node, bool *counts_writes)
 static bool
 s_inspect (source_t *self)
 {
-    if ((self->keyspace_count == 0 && !s_identify (self)) || !s_find_primaries (self))
+    bool is_first = self->keyspace_count == 0;
+    if ((is_first && !s_identify (self)) || !s_find_primaries (self) || (is_first && !s_probe_export (self)))
         return false;
     bool counts_writes = !self->is_zgrid;
     self->revision = 0;
@@ -165,6 +184,43 @@ source_redis_has_database (source_t *self, const char *database, bool *exists)
     if (*exists)
         snprintf (node->selected, sizeof node->selected, "%s", database);
     return *exists || token.type == TOKEN_ERROR || resp_client_reject (node->client, "SELECT", &token);
+}
+
+//  A user needs no permissions for the maps of unused databases.
+static bool
+s_has_leases (source_t *self, source_node_t *node, const char *database, bool *found)
+{
+    if (!source_redis_select (node, database))
+        return false;
+    source_page_t page = SOURCE_PAGE_INIT;
+    resp_token_t token;
+    resp_client_command (node->client, "DBSIZE");
+    bool good = resp_client_next (node->client, &token);
+    page.last = good && token.type == TOKEN_ERROR && bytes_strip_prefix (&token.text, "NOPERM");
+    while (good && !page.last && !page.keys.count)
+        good = source_redis_scan_leases (self, node, &page);
+    *found = page.keys.count > 0;
+    copy_batch_clear (&page.keys);
+    return good;
+}
+
+bool
+source_redis_add_leased_databases (source_t *self)
+{
+    bool exists = self->exports_leases && !*self->address.path;
+    for (unsigned number = 1; exists && number < SOURCE_DATABASES_MAX; number++) {
+        char name[16];
+        bool found = false;
+        snprintf (name, sizeof name, "%u", number);
+        if (!source_redis_has_database (self, name, &exists))
+            return false;
+        for (uint32_t at = 0; exists && !found && at < self->node_count; at++)
+            if (self->nodes[at].primary && !s_has_leases (self, &self->nodes[at], name, &found))
+                return false;
+        if (found && !source_add_database (self, name))
+            return false;
+    }
+    return true;
 }
 
 const source_ops_t source_redis = { s_inspect, source_redis_scan, source_redis_read };

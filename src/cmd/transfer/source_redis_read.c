@@ -1,10 +1,14 @@
 //  source_redis_read: reads values and TTLs from Redis. Keys are read as strings first, and only those
 //  that are not strings cost further round trips.
 //  SPDX-License-Identifier: MPL-2.0
+#include <inttypes.h>
+#include <sodium.h>
 #include <stdlib.h>
 
 #include "host/clocks.h"
+#include "cmd/transfer/copy/queue_reader.h"
 #include "cmd/transfer/copy/source_format.h"
+#include "protocol/queue_keys.h"
 #include "protocol/wire.h"
 #include "redis/protocol/resp_error.h"
 #include "source.h"
@@ -29,7 +33,8 @@ typedef struct {
     //  Keys that need another round trip: strings that must be read with their TTLs, and keys that are not
     //  strings
     copy_batch_t strings, others;
-    buf_t reply; // The last reply about a collection, as MessagePack
+    buf_t reply;            // The last reply about a collection, as MessagePack
+    const uint64_t *pinned; // The version that ZGRID.EXPORT reads, or NULL
 } s_reader_t;
 
 //  A request for the values of some keys.
@@ -119,11 +124,63 @@ s_ttl (const s_reader_t *self, uint32_t position)
 //  ------------------------------------------------------------------------------------------------
 //  Keys that are not strings
 
+//  The reads of lists and sorted sets in zgrid need their versions.
+static bool
+s_is_exported (const s_reader_t *self, bytes_t command)
+{
+    return self->source->exports_leases
+           && (bytes_is (command, "JOBS") || bytes_is (command, "LRANGE") || bytes_is (command, "ISQUEUE")
+               || bytes_is (command, "ZSCAN") || bytes_is (command, "ZRANGE"));
+}
+
+static void
+s_send_export (s_reader_t *self, bytes_t key, const bytes_t *words, uint32_t count)
+{
+    resp_writer_t writer = resp_client_writer (self->client);
+    char version[24] = "NOW";
+    if (self->pinned)
+        snprintf (version, sizeof version, "%" PRId64, (int64_t) *self->pinned);
+    resp_write_array (writer, 3 + (uint64_t) count);
+    resp_write_text (writer, "ZGRID.EXPORT");
+    resp_write_bulk (writer, key);
+    resp_write_text (writer, version);
+    while (count--)
+        resp_write_bulk (writer, *words++);
+}
+
+static bool
+s_receive_export (s_reader_t *self, const char *command, const resp_token_t *array, copy_reply_t *reply)
+{
+    static const char name[] = "ZGRID.EXPORT";
+    resp_token_t status, version, value;
+    if (array->type != TOKEN_ARRAY || array->number != 3)
+        return resp_client_reject (self->client, name, array);
+    if (!resp_client_expect (self->client, TOKEN_INTEGER, name, &status)
+        || !resp_client_expect (self->client, TOKEN_INTEGER, name, &version)
+        || !resp_client_next (self->client, &value))
+        return false;
+    *reply = (copy_reply_t) { copy_reply_status (command, (int) status.number, (uint64_t) version.number),
+                              value.text, value.number, (uint64_t) version.number, self->sent_at };
+    self->bytes += value.text.size;
+    return true;
+}
+
+static void
+s_pin (void *arg, const uint64_t *version)
+{
+    ((s_reader_t *) arg)->pinned = version;
+}
+
 static void
 s_send (void *arg, bytes_t key, const bytes_t *words, uint32_t count)
 {
     s_reader_t *self = arg;
     resp_writer_t writer = resp_client_writer (self->client);
+    self->sent_at = clocks_ms (CLOCK_MONOTONIC);
+    if (s_is_exported (self, *words)) {
+        s_send_export (self, key, words, count);
+        return;
+    }
     size_t before_key = bytes_is (*words, "XINFO") ? 2 : 1;
     resp_write_array (writer, count + 1);
     for (size_t at = 0; at < count; at++) {
@@ -131,7 +188,6 @@ s_send (void *arg, bytes_t key, const bytes_t *words, uint32_t count)
         if (at + 1 == before_key)
             resp_write_bulk (writer, key);
     }
-    self->sent_at = clocks_ms (CLOCK_MONOTONIC);
 }
 
 //  Converts an array to MessagePack. If a page turns out to be very large, it is discarded and read again in
@@ -171,6 +227,8 @@ s_receive (void *arg, const char *command, copy_reply_t *reply)
     if (!source_keep_alive (self->source, self->node) || !resp_client_next (self->client, &token))
         return false;
     source_note_duration (self->source, self->sent_at);
+    if (s_is_exported (self, bytes_str (command)))
+        return s_receive_export (self, command, &token, reply);
     *reply = (copy_reply_t) { .value = token.text, .integer = token.number, .sent_at = self->sent_at };
     if (token.type == TOKEN_ARRAY)
         return s_receive_array (self, token, reply);
@@ -208,13 +266,31 @@ s_release (void *arg, bool *is_intact)
     return true;
 }
 
+static copy_connection_t
+s_connection (s_reader_t *self)
+{
+    return (copy_connection_t) { s_send, s_receive, self, s_hold, s_release, true, s_pin };
+}
+
 static bool
 s_read_others (s_reader_t *self)
 {
     const source_sink_t *sink = self->sink;
-    bool good = copy_read_collections (
-        &(copy_connection_t) { s_send, s_receive, self, s_hold, s_release, true }, &self->others,
-        &sink->collections, sink->entry, sink->arg, self->source->config.error);
+    const copy_connection_t connection = s_connection (self);
+    copy_error_t *error = self->source->config.error;
+    copy_batch_t leased = { .count = 0 };
+    copy_read_options_t options = sink->collections;
+    options.finds_queues = self->source->exports_leases;
+    options.leased = self->source->exports_leases ? &leased : nullptr;
+    bool good = copy_read_collections (&connection, &self->others, &options, sink->entry, sink->arg, error);
+    hash_secret_t secret;
+    if (leased.count)
+        randombytes_buf (&secret, sizeof secret);
+    const queue_reader_t reader = { &connection, &secret, SCHEDULE_IGNORED, options.element_max, sink->entry,
+                                    sink->arg,   error };
+    for (uint32_t at = 0; good && at < leased.count; at++)
+        good = queue_reader_read (&reader, copy_batch_get (&leased, at).key);
+    copy_batch_clear (&leased);
     copy_batch_reset (&self->others);
     return good;
 }
@@ -267,8 +343,10 @@ s_receive_string (s_reader_t *self, bytes_t key, int64_t ttl)
         return s_emit_value (self, key, token.text, ttl);
     if (token.type != TOKEN_NIL && !s_is_wrong_type (&token))
         return resp_client_reject (self->client, "GET", &token);
-    return ttl == PTTL_MISSING ? s_emit_value (self, key, bytes_str (""), ttl)
-                               : s_postpone (self, &self->others, key);
+    //  A key is missing while all its elements are leased.
+    return ttl == PTTL_MISSING && !self->source->exports_leases
+               ? s_emit_value (self, key, bytes_str (""), ttl)
+               : s_postpone (self, &self->others, key);
 }
 
 static bool
@@ -354,7 +432,10 @@ s_request_page (s_reader_t *self, source_page_t *page, s_request_t *request)
     request->with_scan = !page->last;
     if (!source_redis_select (self->node, self->database))
         return false;
-    if (request->with_scan)
+    if (request->with_scan && self->source->exports_leases)
+        resp_client_command (self->client, "SCAN", page->cursor, "COUNT", page->count, "TYPE",
+                             QUEUE_SCAN_ALL);
+    else if (request->with_scan)
         resp_client_command (self->client, "SCAN", page->cursor, "COUNT", page->count);
     s_request_strings (self, request);
     return resp_client_progress (self->client, NULL);
@@ -405,6 +486,38 @@ source_redis_scan (source_t *source, const source_keyspace_t *keyspace, const so
         s_reader_t self = s_reader (source, node, keyspace, sink);
         self.has_ttls = source->is_zgrid; // Its INFO has to count the keys of the whole cluster
         good = !self.node->primary || s_scan_node (&self);
+        s_reader_clear (&self);
+    }
+    return good;
+}
+
+bool
+source_redis_scan_leases (source_t *self, source_node_t *node, source_page_t *page)
+{
+    resp_client_command (node->client, "SCAN", page->cursor, "COUNT", "10000", "TYPE", QUEUE_SCAN_TYPE);
+    return source_read_page (self, node->client, "SCAN", page) && source_keep_alive (self, nullptr);
+}
+
+bool
+source_redis_find_displaced (source_t *source, const source_keyspace_t *keyspace, const source_sink_t *sink)
+{
+    hash_secret_t secret;
+    randombytes_buf (&secret, sizeof secret);
+    bool good = true, is_queue;
+    for (uint32_t node = 0; good && node < source->node_count; node++) {
+        s_reader_t self = s_reader (source, node, keyspace, sink);
+        const copy_connection_t connection = s_connection (&self);
+        const queue_reader_t reader = { &connection, &secret,   SCHEDULE_IGNORED,    0,
+                                        sink->entry, sink->arg, source->config.error };
+        source_page_t page = SOURCE_PAGE_INIT;
+        good = !self.node->primary || source_redis_select (self.node, self.database);
+        while (good && self.node->primary && !page.last) {
+            good = source_redis_scan_leases (source, self.node, &page)
+                   && (copy_batch_deduplicate (&page.keys, &secret) || copy_out_of_memory (reader.error));
+            for (uint32_t at = 0; good && at < page.keys.count; at++)
+                good = queue_reader_examine (&reader, copy_batch_get (&page.keys, at).key, &is_queue);
+        }
+        copy_batch_clear (&page.keys);
         s_reader_clear (&self);
     }
     return good;

@@ -9,6 +9,7 @@ enum {
     FEATURE_HASH_SWEEP = 8, // The view field `hash_sweep` and SWEPT; afterward, any bytes can be a string
     FEATURE_KEYSPACE_CLASSES = 8, // The map setting `classes`, and the message APPLIED
     FEATURE_SOLE_MASTER = 8, // All members name one master to Redis Cluster clients that share a port
+    FEATURE_LEASE_EXPORT = 8, // SCAN and JOBS report leased elements for exports
     FEATURE_QUEUE_EXPIRY = 8, // Leases and schedules expire with their queue
     FEATURE_REPLICA_FLOOR = 8, // The view fields `floor` and `floor_wanted`
     FEATURE_MIRRORED_MAPS = 8, // The map setting `mirrored`, and the option `mirror`

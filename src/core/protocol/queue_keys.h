@@ -10,8 +10,16 @@
 #define QUEUE_DEAD "dead"
 #define QUEUE_SCHEDULE "zgrid-delayed" // No existing application can have meant anything else by this
 #define QUEUE_SCAN_TYPE "leased"       // With this type, SCAN returns the queue of each leased job
+#define QUEUE_SCAN_ALL "withleased"    // With this one, all keys, even if all their elements are leased
 #define QUEUE_BAD_NAME                                                                                       \
     "a queue with delays or dead letters needs a name that is not empty, and has } only in a hash tag"
+
+//  True if a SCAN for this type can find keys in a partition that has only leases.
+static inline bool
+queue_scan_reads_leases (bytes_t type)
+{
+    return bytes_is (type, QUEUE_SCAN_TYPE) || bytes_is (type, QUEUE_SCAN_ALL);
+}
 
 //  Replaces the content of `out` with the key. Returns false if the queue's name cannot become a hash tag.
 bool

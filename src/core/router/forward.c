@@ -366,7 +366,7 @@ s_aim_scan (const forward_t *self, forward_record_t *record, const options_t *op
     record->scan.has_values = options->given & OPT_withvalues;
     record->scan.has_versions = options->given & OPT_withversions;
     record->scan.is_filtered = options->given & (OPT_match | OPT_regex | OPT_type | OPT_skipkept);
-    record->scan.of_leases = options->given & OPT_type && bytes_is (options->type, QUEUE_SCAN_TYPE);
+    record->scan.of_leases = options->given & OPT_type && queue_scan_reads_leases (options->type);
     return true;
 }
 

@@ -98,8 +98,8 @@ s_read (s_fixture_t self, copy_read_options_t options)
     copy_error_t error = { .status = ZGRID_OK };
     ck_assert (copy_batch_add (&keys, &(copy_entry_t) { .key = bytes_str ("jobs") }));
     ck_assert (copy_read_collections (
-        &(copy_connection_t) { s_send, s_receive, &self, s_hold, s_release, self.reads_whole }, &keys,
-        &options, s_visit, &self, &error));
+        &(copy_connection_t) { s_send, s_receive, &self, s_hold, s_release, self.reads_whole, nullptr },
+        &keys, &options, s_visit, &self, &error));
     ck_assert (!self.page.more);
     copy_batch_clear (&keys);
     buf_clear (&self.reply);

@@ -247,3 +247,16 @@ TEST (randomkey_is_uniform_however_keys_are_distributed)
     for (unsigned key = 0; key < KEYS; key++)
         ck_assert_uint_lt (drawn[key], 25);
 }
+
+TEST (an_export_only_reads)
+{
+    static const redis_line_t lines[] = {
+        { "RPUSH jobs a", ":1" },
+        { "ZGRID.EXPORT jobs soon JOBS", "-ERR value is not an integer or out of range" },
+        { "ZGRID.EXPORT jobs NOW JOBS 1", "-ERR syntax error" },
+        { "ZGRID.EXPORT none NOW LLEN", "*3\r\n:0\r\n:0\r\n:0" },
+        { "ZGRID.EXPORT jobs NOW LPOP", "-ERR MALFORMED this command writes; send it with UPDATE" },
+        { "LLEN jobs", ":1" },
+    };
+    REDIS_PLAY (&s_rig, lines);
+}

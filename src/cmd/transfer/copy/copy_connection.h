@@ -28,7 +28,23 @@ typedef struct {
     bool (*hold) (void *arg, bytes_t key, bool *is_held);
     bool (*release) (void *arg, bool *is_intact);
     bool reads_whole; // The server cannot keep a state, but it can send a large collection in one reply
+    //  Only for zgrid, which also accepts the command JOBS. The commands that are sent from now on read this
+    //  version (the option asof), or the present state if it is NULL.
+    void (*pin) (void *arg, const uint64_t *version);
 } copy_connection_t;
+
+//  Converts the status of zgrid's reply to a command. A query takes a missing key for an empty collection,
+//  except that XINFO fails with MISMATCH.
+static inline int
+copy_reply_status (const char *command, int status, uint64_t version)
+{
+    bool is_query = strcmp (command, "TYPE") != 0 && strcmp (command, "PTTL") != 0
+                    && strcmp (command, "JOBS") != 0;
+    return status == ZGRID_WRONGTYPE || status == ZGRID_MISMATCH || status == ZGRID_NOT_IN_AP_MODE
+                   || (status == ZGRID_OK && is_query && version == 0)
+               ? ZGRID_NOTFOUND
+               : status;
+}
 
 static inline bool
 copy_fail_reply (copy_error_t *error, const char *command)

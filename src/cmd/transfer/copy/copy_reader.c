@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "copy_groups.h"
+#include "monitoring/http/tree.h"
 #include "protocol/wire.h"
 
 #define FIRST_PAGE_ELEMENTS 256
@@ -15,6 +16,8 @@
 #define ATTEMPTS 3 // At reading a collection that is being changed
 #define WORDS_MAX 5
 #define PTTL_MISSING (-2)
+
+static constexpr int S_LEASED = -1; // In place of a status: the key belongs in the option `leased`
 
 //  The position in one collection.
 typedef struct {
@@ -172,6 +175,12 @@ s_may_be_queue (const s_reader_t *self, const copy_entry_t *page)
     return page->type == COPY_LIST && self->options->finds_queues;
 }
 
+static bool
+s_may_have_leases (const s_reader_t *self, const copy_entry_t *page)
+{
+    return (page->type == COPY_LIST || page->type == COPY_ZSET) && self->options->leased;
+}
+
 static void
 s_request_page (s_reader_t *self, const s_cursor_t *cursor)
 {
@@ -195,6 +204,25 @@ s_request_page (s_reader_t *self, const s_cursor_t *cursor)
     if (s_may_be_queue (self, page))
         s_send (self, page->key, "ISQUEUE");
     s_send (self, page->key, "PTTL");
+    if (s_may_have_leases (self, page))
+        s_send (self, page->key, "JOBS");
+}
+
+//  A collection is whole if it has no leases at a moment when it still has the version that is being read.
+static bool
+s_receive_jobs (s_reader_t *self, const copy_entry_t *page, int *status)
+{
+    copy_reply_t reply;
+    if (!s_receive (self, "JOBS", &reply))
+        return false;
+    if (reply.status != ZGRID_OK)
+        return true;
+    bool has_leases = tree_number (reply.value, "leased");
+    if (*status == ZGRID_NOTFOUND
+            ? has_leases || tree_number (reply.value, "ready") || tree_number (reply.value, "delayed")
+            : *status == ZGRID_OK && !page->continued && (has_leases || reply.version != page->version))
+        *status = S_LEASED;
+    return true;
 }
 
 //  Receives the reply to PTTL, which also shows whether the key still exists.
@@ -240,7 +268,8 @@ s_receive_page (s_reader_t *self, s_cursor_t *cursor, int *status)
             return false;
         page->is_queue = reply.status == ZGRID_OK && reply.integer == 1;
     }
-    return s_finish_page (self, page, status);
+    return s_finish_page (self, page, status)
+           && (!s_may_have_leases (self, page) || s_receive_jobs (self, page, status));
 }
 
 static bool
@@ -254,9 +283,23 @@ s_has_oversized_element (bytes_t elements, uint64_t limit)
 }
 
 static bool
+s_leave_leased (s_reader_t *self, copy_entry_t *page)
+{
+    page->present = false;
+    page->more = true;
+    bool good = !page->continued || self->visit (self->arg, page, NULL);
+    page->more = false;
+    return good
+           && (copy_batch_add (self->options->leased, &(copy_entry_t) { .key = page->key })
+               || copy_out_of_memory (self->error));
+}
+
+static bool
 s_emit_page (s_reader_t *self, s_cursor_t *cursor, int status)
 {
     copy_entry_t *page = &cursor->page;
+    if (status == S_LEASED)
+        return s_leave_leased (self, page);
     const char *unsupported = status == ZGRID_TOOBIG ? "an element is too large for a reply from the server"
                                                      : NULL;
     if (status == ZGRID_OK && s_has_oversized_element (page->value, self->options->element_max))
@@ -402,7 +445,7 @@ s_receive_first_page (s_reader_t *self, s_cursor_t *cursor)
     int status;
     if (!s_receive_page (self, cursor, &status))
         return false;
-    if (status == ZGRID_NOTFOUND
+    if (status == ZGRID_NOTFOUND || status == S_LEASED
         || (status == ZGRID_OK && !cursor->page.more && !cursor->page.changed && !cursor->page.has_groups))
         return s_emit_page (self, cursor, status);
     *cursor = start;
@@ -418,8 +461,10 @@ s_receive_type (s_reader_t *self, bytes_t key, s_cursor_t *cursor)
     if (!s_receive (self, "TYPE", &reply))
         return false;
     copy_type_t type = copy_type_find (reply.value);
+    bool may_be_leased = self->options->leased && (reply.value.size == 0 || bytes_is (reply.value, "none"));
+    type = may_be_leased ? COPY_LIST : type;
     cursor->page = (copy_entry_t) { .key = key, .present = type != COPY_STRING, .type = type };
-    cursor->page.more = cursor->page.present && !self->options->keys_only;
+    cursor->page.more = may_be_leased || (cursor->page.present && !self->options->keys_only);
     cursor->count = FIRST_PAGE_ELEMENTS;
     if (cursor->page.more)
         return true;

@@ -21,6 +21,8 @@ typedef struct {
     bool accepts_changed;   // If no consistent state can be read, a mixed one is delivered as `changed`
     uint64_t element_max;   // A collection with a larger element is unsupported; 0 for no limit
     copy_batch_t *deferred; // If set, it receives the keys of large collections, which are not read
+    //  If set, it receives the keys that may have leased elements, which are left for queue_reader.h.
+    copy_batch_t *leased;
 } copy_read_options_t;
 
 //  Reads the keys. Those that hold strings are reported as missing.

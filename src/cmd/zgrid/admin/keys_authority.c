@@ -117,8 +117,10 @@ keys_authority_load (const tool_t *tool, buf_t *why, const char *directory, auth
         return true;
     }
     if (s_reaches_members (path, directory))
-        tool_warn (tool, "%s is in a directory that is copied to the members; move it to ~/.config/zgrid",
-                   path);
+        return text_fail (why,
+                          "%s is in a directory that is copied to the members, which would let them sign "
+                          "certificates; move it to ~/.config/zgrid",
+                          path);
     if (!secret_file_read (path, S_KEY_FILE_MAX, &authority->key, why))
         return false;
     return authority_can_sign (authority)

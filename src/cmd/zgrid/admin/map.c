@@ -121,7 +121,7 @@ s_show (tool_t *self, const char *name)
     else
         s_print_list (list);
     json_decref (list);
-    return code;
+    return code == EXIT_DONE && !complete ? EXIT_PARTLY : code;
 }
 
 //  ------------------------------------------------------------------------------------------------

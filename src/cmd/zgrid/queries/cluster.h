@@ -41,6 +41,10 @@ cluster_partition_keys (uint32_t partitions);
 json_t *
     map_list (const tool_t *tool, json_t *tree, bool *complete);
 
+//  map_list.c: adds up the entries that the members have evicted from a map. False if one did not answer.
+[[nodiscard]] bool
+map_count_evictions (const tool_t *tool, json_t *tree, const char *map, uint64_t *count);
+
 //  True for the maps that zgrid keeps for itself, which lists leave out unless --all is given.
 bool
 map_is_internal (zgrid_bytes_t name);

@@ -8,18 +8,21 @@
 #include "cluster/view/map_change.h"
 #include "cluster.h"
 
-void
+bool
 durability_warn_weakened (const tool_t *tool, const char *map, const map_settings_t *before,
                           const map_settings_t *after)
 {
+    bool weakens = false;
     for (unsigned number = 0; number < MAP_SETTINGS; number++) {
         char old_value[MAP_WORD_MAX], new_value[MAP_WORD_MAX];
         const char *effect = map_change_weakening (before, after, number);
+        weakens |= effect != nullptr;
         if (effect)
             tool_warn (tool, "this changes %s of map %s from %s to %s, so %s", map_settings_list[number].name,
                        map, map_setting_print (number, map_settings_get (before, number), old_value),
                        map_setting_print (number, map_settings_get (after, number), new_value), effect);
     }
+    return weakens;
 }
 
 static void

@@ -1,5 +1,5 @@
 //  durability: warns when a command weakens a map, or leaves it too few replicas to accept writes. The
-//  warnings go to stderr and change no exit status, because scripts rely on these commands.
+//  warnings go to stderr and change no exit status, because the user has asked for exactly that change.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef ZGRID_DURABILITY_H_INCLUDED
 #define ZGRID_DURABILITY_H_INCLUDED
@@ -9,8 +9,8 @@
 
 //  In all functions, `cluster` is the reply to CLUSTER from before the command, or NULL if there is none.
 
-//  Names each setting that now protects the map's data less than before.
-void
+//  Names each setting that now protects the map's data less than before. Returns true if there is one.
+bool
 durability_warn_weakened (const tool_t *tool, const char *map, const map_settings_t *before,
                           const map_settings_t *after);
 

@@ -75,6 +75,22 @@ s_add_known (const tool_t *tool, json_t *tree, json_t *list)
 }
 
 bool
+map_count_evictions (const tool_t *tool, json_t *tree, const char *map, uint64_t *count)
+{
+    stats_table_t *sum = stats_table_new (TABLE_maps, UINT32_MAX);
+    bool whole = sum && s_ask_members (tool, tree, sum);
+    uint32_t rows = sum ? stats_table_settle (sum) : 0;
+    *count = 0;
+    for (uint32_t row = 0; row < rows; row++) {
+        const cell_t *cells = stats_table_row (sum, row);
+        if (bytes_is (cells[CELL_maps_map].bytes, map))
+            *count += cells[CELL_maps_evicted].number;
+    }
+    stats_table_destroy (&sum);
+    return whole;
+}
+
+bool
 map_is_internal (zgrid_bytes_t name)
 {
     static const char prefix[] = "zgrid.";

@@ -132,10 +132,10 @@ s_set_type (options_t *options, bytes_t name)
             options->type = bytes_str (collection_type_name (type));
             return true;
         }
-    if (!word_is (name, "LEASED"))
+    if (!word_is (name, "LEASED") && !word_is (name, "WITHLEASED"))
         return false;
     options->given |= OPT_type;
-    options->type = bytes_str (QUEUE_SCAN_TYPE);
+    options->type = bytes_str (word_is (name, "LEASED") ? QUEUE_SCAN_TYPE : QUEUE_SCAN_ALL);
     return true;
 }
 

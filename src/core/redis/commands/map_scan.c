@@ -207,7 +207,7 @@ s_plan (redis_request_t *request, s_scan_t *self)
     }
     for (uint32_t most = end ? S_PARTS_MAX : S_PARTS_FIRST; self->count < most && self->next != S_NONE;) {
         options_t options = { .given = OPT_partition, .partition = s_add_part (request, self)->partition };
-        if (self->options.given & OPT_type && bytes_is (self->options.type, QUEUE_SCAN_TYPE))
+        if (self->options.given & OPT_type && queue_scan_reads_leases (self->options.type))
             options.given |= OPT_nodes; // A partition without keys can still have leases
         if (!s_send (request, OP_SIZE, &options, s_receive_size, self->count - 1))
             return;

@@ -414,7 +414,7 @@ s_find (void *arg, uint32_t partition)
 static unsigned
 s_scan (ap_t *self, const ap_map_t *map, const ap_call_t *call)
 {
-    scan_span_t span = { self->config.index, self->config.actors, self->config.partitions, s_find };
+    scan_span_t span = { self->config.index, self->config.actors, self->config.partitions, s_find, nullptr };
     s_scan_t scan = { .ap = self, .call = call, .map = map };
     scan_page_t page;
     char text[SCAN_WHY_MAX];

@@ -44,7 +44,7 @@ s_read_lease (void *arg, const entry_t *entry, bytes_t *key, bytes_t *value)
         return false;
     *key = lease.queue;
     *value = bytes_str ("");
-    return lease.is_queue && !lease_job_has_expired (&lease, share->call->moment.wall);
+    return !lease_job_has_expired (&lease, share->call->moment.wall);
 }
 
 //  Reads the options of a page. False: invalid, and replied.
@@ -102,13 +102,51 @@ s_find_leases (void *arg, uint32_t partition)
     return store && store->expiring ? &store->index : nullptr;
 }
 
+typedef struct {
+    s_share_t *share;
+    const store_t *store; // Of the map, or NULL
+    uint64_t position;
+    buf_t *hidden;
+} s_search_t;
+
+static void
+s_collect_hidden (void *arg, slot_t *slot, entry_t *lease)
+{
+    const s_search_t *search = arg;
+    bytes_t queue, key, value;
+    (void) slot;
+    if (!s_read_lease (search->share, lease, &queue, &value))
+        return;
+    uint64_t hash = hash_key (&search->share->call->storage->secret, queue);
+    const scan_hidden_t hidden = { index_position (hash), queue };
+    if (hidden.position < search->position)
+        return;
+    const entry_t *entry = search->store ? store_find (search->store, hash, queue).entry : nullptr;
+    if (!entry || !s_read (search->share, entry, &key, &value))
+        buf_add (search->hidden, &hidden, sizeof hidden);
+}
+
+static void
+s_find_hidden (void *arg, uint64_t position, buf_t *hidden)
+{
+    s_share_t *share = arg;
+    storage_t *self = share->call->storage;
+    bytes_t map = share->call->request->map;
+    store_t *leases = companion_store (self, share->partition, map);
+    if (leases && leases->expiring)
+        store_each_expiring (
+            leases, s_collect_hidden,
+            &(s_search_t) { share, map_find_store (self, share->partition, map), position, hidden });
+}
+
 static void
 s_scan (op_context_t *call)
 {
     const storage_config_t *config = &call->storage->config;
     bool of_leases = call->options.given & OPT_type && bytes_is (call->options.type, QUEUE_SCAN_TYPE);
+    bool of_all = call->options.given & OPT_type && bytes_is (call->options.type, QUEUE_SCAN_ALL);
     scan_span_t span = { config->index, config->actors, config->partitions,
-                         of_leases ? s_find_leases : s_find };
+                         of_leases ? s_find_leases : s_find, of_all ? s_find_hidden : nullptr };
     if (of_leases)
         call->options.given &= ~OPT_type;
     s_share_t share = { .call = call };

@@ -2,7 +2,10 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "scan_page.h"
 
+#include <stdlib.h>
+
 #include "storage/requests/call.h"
+#include "protocol/queue_keys.h"
 #include "protocol/status.h"
 
 #define S_BUCKET_MAX 64 // Most entries of one home bucket that can be ordered: it has 8 slots
@@ -64,7 +67,7 @@ static bool
 s_has_type (const scan_page_t *self, const entry_t *entry)
 {
     const options_t *options = self->filter.options;
-    if (!(options->given & OPT_type))
+    if (!(options->given & OPT_type) || bytes_is (options->type, QUEUE_SCAN_ALL))
         return true;
     if (bytes_is (options->type, "queue"))
         return self->storage && entry_is_collection (entry) && head_is_queue (entry_value (entry));
@@ -72,40 +75,49 @@ s_has_type (const scan_page_t *self, const entry_t *entry)
     return bytes_is (options->type, collection_type_name (type));
 }
 
+//  `entry` is NULL for a hidden key.
 static void
-s_add_entry (scan_page_t *self, const entry_t *entry)
+s_add_key (scan_page_t *self, bytes_t key, bytes_t value, const entry_t *entry)
 {
-    bytes_t key, value;
-    self->looked++;
-    if (!self->read (self->arg, entry, &key, &value) || !s_has_type (self, entry)
-        || !scan_filter_matches (&self->filter, key))
+    if (!scan_filter_matches (&self->filter, key))
         return;
     wire_add_bytes (self->out, key);
     self->items++;
     if (self->filter.options->given & OPT_withvalues) {
-        if (entry_is_collection (entry))
+        if (!entry || entry_is_collection (entry))
             wire_add_nil (self->out);
         else
             wire_add_bytes (self->out, value);
         self->items++;
     }
     if (self->filter.options->given & OPT_withversions) {
-        wire_add_uint (self->out, entry_version (entry));
+        wire_add_uint (self->out, entry ? entry_version (entry) : 0);
         self->items++;
     }
 }
 
-//  Adds the entries from `position` on until the page is full. Returns the next position, or INDEX_END.
-static uint64_t
-scan_page_read (scan_page_t *self, index_t *index, uint64_t position)
+static void
+s_add_entry (scan_page_t *self, const entry_t *entry)
 {
-    while (position < INDEX_END && !scan_page_is_full (self)) {
+    bytes_t key, value;
+    self->looked++;
+    if (self->read (self->arg, entry, &key, &value) && s_has_type (self, entry))
+        s_add_key (self, key, value, entry);
+}
+
+//  Adds the entries from `position` on until the page is full. Returns the next position, or `end`.
+static uint64_t
+scan_page_read (scan_page_t *self, index_t *index, uint64_t position, uint64_t end)
+{
+    if (!index)
+        return end;
+    while (position < end && !scan_page_is_full (self)) {
         s_bucket_t bucket; // Not cleared as a whole, because there are many buckets
         bucket.count = 0;
         bucket.end = INDEX_END;
         uint64_t next = index_visit (index, position, s_order_one, &bucket);
         self->buckets--;
-        for (unsigned at = 0; at < bucket.count; at++) {
+        for (unsigned at = 0; at < bucket.count && bucket.items[at].position < end; at++) {
             uint64_t place = bucket.items[at].position;
             //  Entries of one position stay together: a cursor cannot distinguish them
             bool begins = at && place != bucket.items[at - 1].position;
@@ -115,7 +127,42 @@ scan_page_read (scan_page_t *self, index_t *index, uint64_t position)
         }
         position = next < bucket.end ? next : bucket.end;
     }
-    return position;
+    return position < end ? position : end;
+}
+
+static int
+s_compare_hidden (const void *a, const void *b)
+{
+    const scan_hidden_t *one = a, *other = b;
+    return one->position == other->position ? bytes_compare (one->key, other->key)
+                                            : (one->position > other->position ? 1 : -1);
+}
+
+//  A hidden key takes the place of its entry, so it is returned once however often its jobs come and go.
+static uint64_t
+s_read_partition (scan_page_t *self, const scan_span_t *span, index_t *index, uint64_t position)
+{
+    buf_t list = BUF_INIT;
+    if (span->find_hidden)
+        span->find_hidden (self->arg, position, &list);
+    self->out->failed |= list.failed;
+    scan_hidden_t *hidden = (void *) list.data;
+    size_t count = list.size / sizeof *hidden, at = 0;
+    if (count > 1)
+        qsort (hidden, count, sizeof *hidden, s_compare_hidden);
+    while (at < count) {
+        position = scan_page_read (self, index, position, hidden[at].position);
+        if (scan_page_is_full (self))
+            break;
+        position = scan_page_read (self, index, position, position + 1);
+        for (; at < count && hidden[at].position < position; at++)
+            if (at == 0 || !bytes_equal (hidden[at].key, hidden[at - 1].key)) {
+                self->looked++;
+                s_add_key (self, hidden[at].key, bytes_str (""), nullptr);
+            }
+    }
+    buf_clear (&list);
+    return at < count ? position : scan_page_read (self, index, position, INDEX_END);
 }
 
 #define S_PARTITION_SHIFT 33
@@ -148,7 +195,7 @@ scan_page_walk (scan_page_t *self, const scan_span_t *span, uint64_t *cursor)
         return false;
     while (partition < span->partitions) {
         index_t *index = span->find (self->arg, (uint32_t) partition);
-        position = index ? scan_page_read (self, index, position) : INDEX_END;
+        position = s_read_partition (self, span, index, position);
         if (position < INDEX_END)
             break;
         position = 0;

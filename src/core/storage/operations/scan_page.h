@@ -33,11 +33,19 @@ unsigned
     scan_page_begin (scan_page_t *self, const options_t *options, scan_regex_t *regex, buf_t *out, char *text,
                      const char **why);
 
+//  A key that has no entry, because all its elements are leased.
+typedef struct {
+    uint64_t position; // Where its entry would be
+    bytes_t key;
+} scan_hidden_t;
+
 //  The partitions: `index` and every `actors`-th after it.
 typedef struct {
     uint32_t index, actors, partitions;
     //  Returns the table of a partition, whose entries `read` gets next; NULL: empty. arg: the page's.
     index_t *(*find) (void *arg, uint32_t partition);
+    //  Optional. Appends that partition's hidden keys from a position on, in any order and with repetitions.
+    void (*find_hidden) (void *arg, uint64_t position, buf_t *hidden);
 } scan_span_t;
 
 //  Continues from the options' cursor, through all partitions or the one that the options name. *cursor

@@ -22,6 +22,7 @@ typedef struct {
 typedef struct {
     const storage_t *storage;
     bytes_t queue;
+    bool is_any; // Otherwise only the leases of a native queue count
     buf_t list;
     s_found_t *found;
     size_t count;
@@ -34,7 +35,7 @@ s_collect (void *arg, slot_t *slot, entry_t *entry)
     job_lease_t lease;
     (void) slot;
     if (entry_key (entry).size != LEASE_KEY_SIZE || !lease_decode (entry_value (entry), &lease)
-        || !lease.is_queue || !bytes_equal (lease.queue, search->queue))
+        || !(lease.is_queue || search->is_any) || !bytes_equal (lease.queue, search->queue))
         return;
     const s_found_t found = { lease_version (search->storage, entry),
                               bytes_load8 (entry_key (entry).data + PAGES_TAG_SIZE), entry };
@@ -62,10 +63,9 @@ leased_jobs_may_exist (const op_context_t *call)
 }
 
 static s_search_t
-s_search (const op_context_t *call, const request_t *queue)
+s_search_store (const storage_t *storage, store_t *store, bytes_t queue, bool is_any)
 {
-    s_search_t search = { .storage = call->storage, .queue = queue->key };
-    store_t *store = s_companion (call, queue);
+    s_search_t search = { .storage = storage, .queue = queue, .is_any = is_any };
     if (store)
         store_each_expiring (store, s_collect, &search);
     search.found = (void *) search.list.data;
@@ -73,6 +73,12 @@ s_search (const op_context_t *call, const request_t *queue)
     if (search.count > 1)
         qsort (search.found, search.count, sizeof *search.found, bytes_compare8);
     return search;
+}
+
+static s_search_t
+s_search (const op_context_t *call, const request_t *queue)
+{
+    return s_search_store (call->storage, s_companion (call, queue), queue->key, false);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -138,6 +144,76 @@ leased_jobs_export (const leased_jobs_t *self, uint64_t limit, buf_t *out)
     wire_add_bytes (out, push.size ? buf_bytes (&push) : bytes_str (""));
     out->failed |= push.failed;
     buf_clear (&push);
+}
+
+typedef struct {
+    buf_t elements;
+    uint32_t count, from_back, omitted;
+    uint64_t limit, expires_at;
+    bool has_type, is_sorted_set, is_queue;
+} s_description_t;
+
+static void
+s_describe_element (s_description_t *self, const job_lease_t *lease)
+{
+    if (lease_has_score (lease->command) != self->is_sorted_set
+        || self->elements.size + lease->element.size > self->limit) {
+        self->omitted++;
+        return;
+    }
+    if (!self->count || (self->expires_at && (!lease->expires_at || lease->expires_at > self->expires_at)))
+        self->expires_at = lease->expires_at;
+    lease_encode_elements (lease, &self->elements);
+    self->count++;
+    self->from_back += lease->command == COLLECTION_RPOP;
+}
+
+static void
+s_describe_leases (s_description_t *self, const s_search_t *search, uint64_t wall, bool from_back)
+{
+    for (size_t at = 0; at < search->count; at++) {
+        job_lease_t lease, single;
+        if (!lease_decode (entry_value (search->found[at].entry), &lease)
+            || lease_job_has_expired (&lease, wall) || (lease.command == COLLECTION_RPOP) != from_back)
+            continue;
+        self->is_sorted_set = self->has_type ? self->is_sorted_set : lease_has_score (lease.command);
+        self->has_type = true;
+        self->is_queue |= lease.is_queue;
+        if (!lease.is_batch)
+            s_describe_element (self, &lease);
+        while (lease.is_batch && lease_split (&lease, &single))
+            s_describe_element (self, &single);
+    }
+}
+
+void
+leased_jobs_describe (op_context_t *call, buf_t *tree)
+{
+    storage_t *storage = call->storage;
+    const entry_t *entry = call->place.entry;
+    store_t *store = companion_store (storage, call->partition, call->request->map);
+    s_search_t search = s_search_store (
+        storage, queue_tracker_may_have_leases (storage, store, call->place.hash) ? store : nullptr,
+        call->request->key, true);
+    s_description_t self = { .limit = storage->config.value_max,
+                             .has_type = entry,
+                             .is_sorted_set = entry && !entry_is_list (entry),
+                             .is_queue = entry_is_queue (entry) };
+    s_describe_leases (&self, &search, call->moment.wall, false);
+    s_describe_leases (&self, &search, call->moment.wall, true);
+    uint64_t end = entry ? entry_deadline (entry) : self.expires_at;
+    uint64_t now = entry ? call->moment.now : call->moment.wall;
+    wire_add_named_text (tree, "type", self.is_sorted_set ? "zset" : "list");
+    wire_add_named_uint (tree, "queue", self.is_queue && !self.is_sorted_set);
+    wire_add_named_uint (tree, "ttl_ms", end ? end - now : 0);
+    wire_add_named_uint (tree, "omitted", self.omitted);
+    wire_add_named_uint (tree, "from_back", self.from_back);
+    wire_add_text (tree, "leased_jobs");
+    wire_add_array (tree, self.count);
+    buf_add (tree, self.elements.data, self.elements.size);
+    tree->failed |= search.list.failed || self.elements.failed;
+    buf_clear (&self.elements);
+    buf_clear (&search.list);
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -1,4 +1,4 @@
-//  leased_jobs: reads and changes all leases of one native queue. Nothing indexes them by queue, so this
+//  leased_jobs: reads and changes all leases of one queue. Nothing indexes them by queue, so this
 //  scans the map's companion, but only if the queue has leases.
 //
 //  Functions that change leases need a write set, leave the call at the queue, and return false after
@@ -32,6 +32,12 @@ leased_jobs_clear (leased_jobs_t *self);
 //  the value of an UPDATE that puts them at the front of a list, or empty if that exceeds `limit` bytes.
 void
 leased_jobs_export (const leased_jobs_t *self, uint64_t limit, buf_t *out);
+
+//  Appends the elements that are leased from the key at the call's place, be it a native queue, a plain list
+//  or a sorted set, as that many fields of a reply to JOBS.
+static constexpr uint32_t LEASED_JOBS_FIELDS = 6;
+void
+leased_jobs_describe (op_context_t *call, buf_t *tree);
 
 //  Adds the jobs to the front of another list, as ready ones.
 [[nodiscard]] bool

@@ -37,6 +37,12 @@ s_count_leases (op_context_t *call)
     return leases.count;
 }
 
+static bool
+s_is_sorted_set (const entry_t *entry)
+{
+    return entry && entry_is_collection (entry) && head_type (entry_value (entry)) == COLLECTION_ZSET;
+}
+
 static uint64_t
 s_length (const op_context_t *call)
 {
@@ -68,9 +74,9 @@ s_count_due (op_context_t *call)
     return op.status == ZGRID_OK && mp_uint (&result, &count) ? count : 0;
 }
 
-static constexpr uint32_t S_SNAPSHOT_FIELDS = 5;
+static constexpr uint32_t S_SNAPSHOT_FIELDS = LEASED_JOBS_FIELDS + 2;
 
-//  Lets QUERY read the list at the call's place as it is now, and adds its version, or 0 if there is none.
+//  Lets QUERY read the collection at the call's place as it is now, and adds its version, or else 0.
 static void
 s_keep_list (op_context_t *call, bool exists, const char *name, buf_t *tree)
 {
@@ -89,19 +95,8 @@ s_add_snapshot (op_context_t *call, buf_t *tree)
 {
     const request_t *queue = call->request;
     request_t schedule = *queue;
-    leased_jobs_t leased = leased_jobs_find (call, queue);
-    bool has_list = s_length (call), fits = leased.bytes <= call->storage->config.value_max;
-    uint64_t expires_at = hidden_jobs_wall_time (call, has_list ? entry_deadline (call->place.entry) : 0);
-    expires_at = has_list ? expires_at : leased.expires_at;
-    wire_add_named_uint (tree, "ttl_ms", expires_at ? expires_at - call->moment.wall : 0);
-    wire_add_named_uint (tree, "omitted", fits ? 0 : leased.count);
-    wire_add_text (tree, "leased_jobs");
-    wire_add_array (tree, fits ? leased.count : 0);
-    for (uint32_t at = 0; fits && at < leased.count; at++)
-        wire_add_bytes (tree, leased_jobs_get (&leased, at));
-    tree->failed |= leased.jobs.failed;
-    leased_jobs_clear (&leased);
-    s_keep_list (call, has_list, "version", tree);
+    leased_jobs_describe (call, tree);
+    s_keep_list (call, call->place.entry, "version", tree);
     s_keep_list (call, s_related_length (call, queue, QUEUE_SCHEDULE, &schedule), "schedule_version", tree);
     call_turn_to (call, queue);
 }
@@ -111,10 +106,13 @@ op_jobs (op_context_t *call)
 {
     const request_t *queue = call->request;
     request_t related = *queue;
+    const entry_t *entry = call->place.entry;
     if (!call_has_collections (call)
-        || !(call_may_hold_jobs (call) || call_refuse (call, ZGRID_WRONGTYPE, COLLECTION_WRONG_TYPE)))
+        || !(call_may_hold_jobs (call) || s_is_sorted_set (entry)
+             || call_refuse (call, ZGRID_WRONGTYPE, COLLECTION_WRONG_TYPE)))
         return;
-    uint64_t ready = s_length (call), leased = s_count_leases (call);
+    uint64_t ready = entry ? collection_count (entry_value (entry)) : 0, leased = s_count_leases (call);
+    uint64_t version = entry ? entry_version (entry) : 0;
     uint64_t dead = s_related_length (call, queue, QUEUE_DEAD, &related);
     uint64_t scheduled = s_related_length (call, queue, QUEUE_SCHEDULE, &related);
     uint64_t due = scheduled ? s_count_due (call) : 0;
@@ -144,6 +142,9 @@ op_jobs (op_context_t *call)
     if (has_snapshot)
         s_add_snapshot (call, tree);
     call->saw = call->partition->sequence;
-    call_answer_tree (call, tree);
+    if (tree->failed)
+        call_refuse_no_memory (call);
+    else
+        call_answer (call, ZGRID_OK, (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (tree) }, version);
     buf_trim (tree, 1u << 20);
 }

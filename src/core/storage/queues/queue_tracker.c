@@ -207,12 +207,11 @@ s_note_hidden (void *arg, store_t *store, const entry_t *entry, bool exists)
 {
     storage_t *storage = arg;
     job_lease_t lease;
-    if (entry_key (entry).size != LEASE_KEY_SIZE || !lease_decode (entry_value (entry), &lease)
-        || lease_has_score (lease.command))
+    if (entry_key (entry).size != LEASE_KEY_SIZE || !lease_decode (entry_value (entry), &lease))
         return;
     uint64_t hash = hash_key (&storage->secret, lease.queue);
     uint64_t leased = s_change_lease_count (&store->counters, hash, lease_count (lease), exists);
-    if (!exists)
+    if (!exists || lease_has_score (lease.command))
         return;
     storage->queues->tracker->has_seen_leases |= lease.is_queue;
     bytes_t map = companion_owner (map_name (store->map));

@@ -1,0 +1,337 @@
+//  queue_reader: see queue_reader.h.
+//  SPDX-License-Identifier: MPL-2.0
+#include "queue_reader.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "monitoring/http/tree.h"
+#include "protocol/queue_keys.h"
+#include "protocol/wire.h"
+
+static constexpr uint32_t S_PAGE_ELEMENTS = 10000;
+static constexpr size_t S_PAGE_BYTES = 1 << 20;
+static constexpr uint64_t S_FIRST_RANGE = 128;
+static constexpr unsigned S_ATTEMPTS = 3;
+//  In place of a status
+static constexpr int S_STOPPED = -1; // `visit` or the connection has returned false
+static constexpr int S_OMITTED = -2; // The server could not list all leased elements
+
+static const char s_displaced[] =
+    "it has leased or delayed jobs, but the key now holds another type; use `zgrid backup`";
+
+typedef struct {
+    const queue_reader_t *config;
+    copy_entry_t page; // The next one. It is held back until it is known whether more follow
+    buf_t elements;
+    uint32_t count;
+    copy_batch_t leased; // The key is an element, and the value its score
+    buf_t is_ready;      // A byte for each of them: the sorted set has got this member again
+    buf_t schedule;      // Its key
+} s_reader_t;
+
+bytes_t
+queue_reader_name (bytes_t key)
+{
+    buf_t schedule = BUF_INIT;
+    bytes_t queue = queue_key_of_schedule (key);
+    bool is_schedule = queue.size < key.size && queue_key_with (queue, QUEUE_SCHEDULE, &schedule)
+                       && bytes_equal (buf_bytes (&schedule), key);
+    buf_clear (&schedule);
+    return is_schedule ? queue : key;
+}
+
+static int
+s_call (const queue_reader_t *self, bytes_t key, const uint64_t *version, const char *const *texts,
+        copy_reply_t *reply)
+{
+    const copy_connection_t *connection = self->connection;
+    bytes_t words[4];
+    uint32_t count = 0;
+    for (; texts[count]; count++)
+        words[count] = bytes_str (texts[count]);
+    connection->pin (connection->arg, version);
+    connection->send (connection->arg, key, words, count);
+    connection->pin (connection->arg, nullptr);
+    return connection->receive (connection->arg, *texts, reply) ? reply->status : S_STOPPED;
+}
+
+static int
+s_call_jobs (const queue_reader_t *self, bytes_t key, copy_reply_t *reply)
+{
+    return s_call (self, key, &(uint64_t) { 0 }, (const char *[]) { "JOBS", nullptr }, reply);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Pages
+
+static void
+s_begin (s_reader_t *self, copy_entry_t page)
+{
+    self->page = page;
+    self->page.present = true;
+    self->count = 0;
+    buf_reset (&self->elements);
+}
+
+//  Without any elements, the key is reported as missing.
+static int
+s_flush (s_reader_t *self, bool has_more)
+{
+    if (self->elements.failed)
+        return ZGRID_NOMEM;
+    self->page.value = buf_bytes (&self->elements);
+    self->page.more = has_more;
+    self->page.present = self->count > 0;
+    bool goes_on = self->config->visit (self->config->arg, &self->page, nullptr);
+    self->page.continued = has_more;
+    self->count = 0;
+    buf_reset (&self->elements);
+    return goes_on ? ZGRID_OK : S_STOPPED;
+}
+
+static int
+s_add (s_reader_t *self, bytes_t element, double score)
+{
+    if (self->config->element_max && element.size > self->config->element_max)
+        return ZGRID_TOOBIG;
+    bool is_full = self->count == S_PAGE_ELEMENTS || self->elements.size >= S_PAGE_BYTES;
+    int status = is_full ? s_flush (self, true) : ZGRID_OK;
+    wire_add_array (&self->elements, copy_types[self->page.type].words);
+    wire_add_bytes (&self->elements, element);
+    if (self->page.type == COPY_ZSET)
+        copy_score_add (&self->elements, score);
+    self->count++;
+    return status;
+}
+
+static bool
+s_parse_element (mp_reader_t *reader, copy_type_t type, bytes_t *element, double *score)
+{
+    mp_token_t token = { .real = 0 };
+    uint32_t pair;
+    bool good = type == COPY_LIST ? mp_bytes (reader, element)
+                                  : mp_array (reader, &pair) && mp_bytes (reader, element)
+                                        && mp_next (reader, &token) && token.kind == MP_REAL;
+    *score = token.real;
+    return good;
+}
+
+//  An element of a schedule starts with two numbers (data/collections/job_list.h).
+static bytes_t
+s_without_due_time (bytes_t scheduled)
+{
+    (void) bytes_cut (&scheduled, ' ');
+    (void) bytes_cut (&scheduled, ' ');
+    return scheduled;
+}
+
+static int
+s_add_range (s_reader_t *self, bytes_t range, bool strips, uint32_t *count)
+{
+    mp_reader_t reader = mp_of (range);
+    int status = mp_array (&reader, count) ? ZGRID_OK : ZGRID_MALFORMED;
+    for (uint32_t at = 0; status == ZGRID_OK && at < *count; at++) {
+        bytes_t element;
+        double score;
+        if (!s_parse_element (&reader, self->page.type, &element, &score))
+            return ZGRID_MALFORMED;
+        uint32_t leased = self->is_ready.size ? copy_batch_find (&self->leased, element) : KEY_INDEX_NONE;
+        if (leased != KEY_INDEX_NONE)
+            self->is_ready.data[leased] = true;
+        status = s_add (self, strips ? s_without_due_time (element) : element, score);
+    }
+    return status;
+}
+
+//  Adds the elements of a collection as of a version. With version 0, the first reply chooses it.
+static int
+s_add_ready (s_reader_t *self, bytes_t key, uint64_t version, bool strips)
+{
+    bool is_list = self->page.type == COPY_LIST;
+    for (uint64_t next = 0, size = S_FIRST_RANGE;;) {
+        char first[24], last[24];
+        snprintf (first, sizeof first, "%" PRIu64, next);
+        snprintf (last, sizeof last, "%" PRIu64, next + size - 1);
+        const char *words[] = { is_list ? "LRANGE" : "ZRANGE", first, last, is_list ? nullptr : "WITHSCORES",
+                                nullptr };
+        copy_reply_t reply;
+        uint32_t count = 0;
+        int status = s_call (self->config, key, &version, words, &reply);
+        if (status == ZGRID_TOOBIG && size > 1) {
+            size /= 2;
+            continue;
+        }
+        if (status == ZGRID_NOTFOUND)
+            return version ? ZGRID_CURSOR_EXPIRED : ZGRID_OK;
+        status = status == ZGRID_OK ? s_add_range (self, reply.value, strips, &count) : status;
+        if (status != ZGRID_OK || count < size)
+            return status;
+        version = version ? version : reply.version;
+        next += size;
+        size = reply.value.size < S_PAGE_BYTES / 2 && 2 * size <= S_PAGE_ELEMENTS ? 2 * size : size;
+    }
+}
+
+static int
+s_add_leased (s_reader_t *self, uint32_t position)
+{
+    copy_entry_t leased = copy_batch_get (&self->leased, position);
+    double score;
+    memcpy (&score, leased.value.data, sizeof score);
+    return self->is_ready.size && self->is_ready.data[position] ? ZGRID_OK : s_add (self, leased.key, score);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Queues
+
+static int
+s_read_ttl (s_reader_t *self, bytes_t key)
+{
+    copy_reply_t reply;
+    int status = s_call (self->config, key, nullptr, (const char *[]) { "PTTL", nullptr }, &reply);
+    self->page.expires_at = status == ZGRID_OK ? copy_expiry (reply.integer, reply.sent_at) : 0;
+    return status == ZGRID_NOTFOUND ? ZGRID_OK : status;
+}
+
+typedef struct {
+    bool has_ready, has_schedule;
+    uint64_t version, schedule_version;
+    uint32_t at_front; // How many of the leased elements precede the ready ones
+} s_snapshot_t;
+
+static int
+s_store_leased (s_reader_t *self, bytes_t tree)
+{
+    uint32_t count;
+    for (mp_reader_t jobs = tree_array (tree, "leased_jobs", &count); count; count--) {
+        double score;
+        copy_entry_t job = { .value = bytes_of (&score, sizeof score), .present = true };
+        if (!s_parse_element (&jobs, self->page.type, &job.key, &score))
+            return ZGRID_MALFORMED;
+        if (!copy_batch_add (&self->leased, &job))
+            return ZGRID_NOMEM;
+    }
+    if (self->page.type == COPY_LIST)
+        return ZGRID_OK;
+    if (!copy_batch_deduplicate (&self->leased, self->config->secret))
+        return ZGRID_NOMEM;
+    while (!self->is_ready.failed && self->is_ready.size < self->leased.count)
+        buf_add (&self->is_ready, &(uint8_t) { false }, 1);
+    return self->is_ready.failed ? ZGRID_NOMEM : ZGRID_OK;
+}
+
+static int
+s_take_snapshot (s_reader_t *self, bytes_t key, s_snapshot_t *snapshot)
+{
+    copy_reply_t reply;
+    s_begin (self, (copy_entry_t) { .key = key, .type = COPY_LIST, .is_queue = true });
+    copy_batch_reset (&self->leased);
+    buf_reset (&self->is_ready);
+    int status = s_call_jobs (self->config, key, &reply);
+    if (status != ZGRID_OK)
+        return status;
+    bytes_t tree = reply.value;
+    //  During an upgrade, the primary may be unable to list them. The caller then has to look for leases.
+    if (tree_get (tree, "leased_jobs").size == 0) {
+        *snapshot = (s_snapshot_t) { true, queue_key_with (key, QUEUE_SCHEDULE, &self->schedule), 0, 0, 0 };
+        return s_read_ttl (self, key);
+    }
+    if (tree_number (tree, "omitted"))
+        return S_OMITTED;
+    uint64_t version = tree_number (tree, "version"), ttl_ms = tree_number (tree, "ttl_ms");
+    uint64_t schedule_version = tree_number (tree, "schedule_version");
+    self->page.type = bytes_is (tree_text (tree, "type"), "zset") ? COPY_ZSET : COPY_LIST;
+    self->page.is_queue = self->page.type == COPY_LIST && (tree_number (tree, "queue") || schedule_version);
+    self->page.expires_at = ttl_ms ? copy_expiry ((int64_t) ttl_ms, reply.sent_at) : 0;
+    status = s_store_leased (self, tree);
+    uint64_t from_back = self->page.type == COPY_LIST ? tree_number (tree, "from_back") : self->leased.count;
+    if (status == ZGRID_OK && from_back > self->leased.count)
+        return ZGRID_MALFORMED;
+    *snapshot = (s_snapshot_t) { version > 0, schedule_version > 0, version, schedule_version,
+                                 self->leased.count - (uint32_t) from_back };
+    return status;
+}
+
+static int
+s_add_schedule (s_reader_t *self, bytes_t queue, uint64_t version)
+{
+    if (!queue_key_with (queue, QUEUE_SCHEDULE, &self->schedule) || self->schedule.failed)
+        return ZGRID_NOMEM;
+    bytes_t key = buf_bytes (&self->schedule);
+    bool merges = self->config->schedule == SCHEDULE_MERGED && self->page.type == COPY_LIST;
+    int status = merges ? ZGRID_OK : s_flush (self, false);
+    if (!merges)
+        s_begin (self, (copy_entry_t) { .key = key, .type = COPY_LIST, .is_queue = true });
+    if (status == ZGRID_OK && !self->count) // Otherwise the queue's TTL applies
+        status = s_read_ttl (self, key);
+    return status == ZGRID_OK ? s_add_ready (self, key, version, merges) : status;
+}
+
+static int
+s_try (s_reader_t *self, bytes_t key)
+{
+    s_snapshot_t snapshot = { 0 };
+    int status = s_take_snapshot (self, key, &snapshot);
+    for (uint32_t at = 0; status == ZGRID_OK && at < snapshot.at_front; at++)
+        status = s_add_leased (self, at);
+    if (status == ZGRID_OK && snapshot.has_ready)
+        status = s_add_ready (self, key, snapshot.version, false);
+    for (uint32_t at = self->leased.count; status == ZGRID_OK && at > snapshot.at_front; at--)
+        status = s_add_leased (self, at - 1);
+    if (status == ZGRID_OK && snapshot.has_schedule && self->config->schedule != SCHEDULE_IGNORED)
+        status = s_add_schedule (self, key, snapshot.schedule_version);
+    if (status == ZGRID_OK)
+        return s_flush (self, false);
+    const copy_entry_t withdrawal = {
+        .key = self->page.key, .type = self->page.type, .continued = true, .more = true
+    };
+    return status == S_STOPPED
+                   || (self->page.continued && !self->config->visit (self->config->arg, &withdrawal, nullptr))
+               ? S_STOPPED
+               : status;
+}
+
+static bool
+s_conclude (const queue_reader_t *self, bytes_t key, int status)
+{
+    const char *problem = nullptr;
+    if (status == ZGRID_CURSOR_EXPIRED)
+        problem = "it changes too much while it is read; stop its workers, or use `zgrid backup`";
+    else if (status == ZGRID_NOTFOUND)
+        problem = s_displaced;
+    else if (status == ZGRID_TOOBIG)
+        problem = "an element is larger than limits.value_max";
+    else if (status == S_OMITTED)
+        problem = "its leased jobs exceed limits.value_max or are of another type; wait until its workers "
+                  "have finished, or use `zgrid backup`";
+    else if (status == ZGRID_NOMEM)
+        return copy_out_of_memory (self->error);
+    else if (status == ZGRID_MALFORMED)
+        return copy_fail_reply (self->error, "JOBS");
+    return problem ? self->visit (self->arg, &(copy_entry_t) { .key = key, .type = COPY_LIST }, problem)
+                   : status == ZGRID_OK;
+}
+
+bool
+queue_reader_read (const queue_reader_t *self, bytes_t key)
+{
+    s_reader_t reader = { .config = self };
+    int status = ZGRID_CURSOR_EXPIRED;
+    for (unsigned attempt = 0; status == ZGRID_CURSOR_EXPIRED && attempt < S_ATTEMPTS; attempt++)
+        status = s_try (&reader, key);
+    buf_clear (&reader.elements);
+    copy_batch_clear (&reader.leased);
+    buf_clear (&reader.is_ready);
+    buf_clear (&reader.schedule);
+    return s_conclude (self, key, status);
+}
+
+bool
+queue_reader_examine (const queue_reader_t *self, bytes_t key, bool *is_queue)
+{
+    copy_reply_t reply;
+    int status = s_call_jobs (self, key, &reply);
+    *is_queue = status == ZGRID_OK && tree_number (reply.value, "queue");
+    return s_conclude (self, key, status);
+}

@@ -1,0 +1,26 @@
+//  evictions: finds out whether a map has evicted entries while `load` or `restore` was filling it.
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef ZGRID_EVICTIONS_H_INCLUDED
+#define ZGRID_EVICTIONS_H_INCLUDED
+
+#include "cmd/zgrid/command_line/tool.h"
+
+#define EVICTIONS_ADVICE "raise the memory limits and run the command again, or add --allow-eviction"
+
+typedef struct {
+    bool are_possible; // False too if the user may not read the settings
+    bool is_known;     // Every member has answered
+    uint64_t before, count;
+} evictions_t;
+
+//  Call these before the first write to the tool's map, and after the last.
+evictions_t
+evictions_begin (const tool_t *tool);
+void
+evictions_end (evictions_t *self, const tool_t *tool);
+
+//  Reports the outcome. Returns false if entries may have been evicted, unless that is allowed.
+[[nodiscard]] bool
+evictions_report (const evictions_t *self, const tool_t *tool, bool are_allowed);
+
+#endif
