@@ -203,6 +203,7 @@ def permissions(operator):
         texts[command] = operator.site.tool("--key", operator.site.path("metrics.key"), "--json", command)
     texts["check"] = operator.hints("metrics")
     with operator.redis("n3") as send:
+        send("SSUBSCRIBE __keyspace@0__:emails")
         send("SUBSCRIBE __keyspace@0__:orders news")
         texts["channels"] = wait("the subscription", lambda: operator.site.tool("channels"), 20)
     for place, text in texts.items():

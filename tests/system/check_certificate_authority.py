@@ -118,6 +118,9 @@ def check_unusable_certificates(scratch: str) -> None:
     certificate.unlink()
     work.rejects("keys ca keys", "zgrid keys tls")
     work.rejects("keys tls keys", "--members")
+    work.rejects("keys tls keys --members a.example", "it is missing")
+    certificate.touch()
+    work.rejects("keys tls keys --members a.example", "it is missing")
 
 
 @contextlib.contextmanager
@@ -176,7 +179,8 @@ def check_renewal(work: Workspace, node: Node, clients: Clients) -> None:
 
 
 def check_migration(work: Workspace, node: Node, clients: Clients) -> None:
-    os.remove(node.file("tls.crt"))
+    for name in "tls.crt", "tls.key":
+        os.remove(node.file(name))
     check("zgrid keys ca" in work.zgrid("keys tls keys --members a.example").stderr, "no warning without an authority")
     self_signed = keep_copy(node, "self-signed.crt")
     put(node, "tls.crt", Path(self_signed).read_text("ascii").rstrip())

@@ -142,6 +142,14 @@ cp /etc/ld.so.cache "$folder/etc/" 2> /dev/null
 if in_private_etc "$zgrid" --version > /dev/null 2>&1; then
     uses_by_default /etc/zgrid/keys
     uses_by_default /etc/zgrid
+    #  The package keeps the authority's key beside the administrator's.
+    packaged=/etc/zgrid/standalone
+    mkdir "$folder$packaged"
+    in_private_etc "$zgrid" keys new $packaged/keys --key $packaged/admin.key > /dev/null || failed=1
+    if [ -f "$folder$packaged/keys/tls.crt" ]; then
+        is "the authority's key of a package" 1 "$(find "$folder$packaged" -name 'ca-key-*' | wc -l)"
+        in_private_etc "$zgrid" keys tls $packaged/keys > /dev/null 2>&1 || failed=1
+    fi
 else
     echo "the default directory was not tested: mount namespaces are unavailable"
 fi

@@ -118,6 +118,12 @@ for answer in "" no; do
 done
 purge y
 is "after a yes" "" "$(files)"
+marker=var/lib/zgrid-state/joined
+for file in etc/zgrid/standalone/admin.key etc/zgrid/standalone/.created $marker; do
+    install -D /dev/null "$root/$file"
+done
+purge y
+is "with the data disk unmounted" $marker "$(files)"
 
 #  ---- The container's data directory, with stand-ins for the server and for mountpoint
 mkdir "$folder/bin" "$folder/data"

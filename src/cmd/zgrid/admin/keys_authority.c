@@ -43,11 +43,13 @@ s_is_inside (const char *file, const char *directory)
     return strncmp (inner, outer, size) == 0 && (inner[size] == '/' || inner[size] == 0);
 }
 
-//  The deployment guide copies all of /etc/zgrid, and not only the key directory.
+//  The deployment guide copies all of /etc/zgrid, and not only the key directory. The credentials that the
+//  package creates there are for one server only.
 static bool
 s_reaches_members (const char *file, const char *directory)
 {
-    return s_is_inside (file, directory) || s_is_inside (file, KEYS_CONFIG_DIR);
+    bool is_standalone = bytes_has_prefix (bytes_str (directory), KEYS_CONFIG_DIR "/standalone");
+    return s_is_inside (file, directory) || (!is_standalone && s_is_inside (file, KEYS_CONFIG_DIR));
 }
 
 bool

@@ -114,7 +114,11 @@ keys_tls_create (const tool_t *tool, buf_t *why, keys_tls_t *self)
 static bool
 s_check_lockout (buf_t *why, const keys_tls_t *self, const current_t *current)
 {
-    if (current->authority.key.size || self->is_self_signed || current->text.size == 0)
+    char key_path[PATH_ROOM];
+    if (!keys_path (why, key_path, self->directory, "tls.key", ""))
+        return false;
+    bool had_certificate = access (current->path, F_OK) == 0 || access (key_path, F_OK) == 0;
+    if (current->authority.key.size || self->is_self_signed || !had_certificate)
         return true;
     if (*current->authority.id)
         return text_fail (
@@ -129,8 +133,8 @@ s_check_lockout (buf_t *why, const keys_tls_t *self, const current_t *current)
                           current->path);
     if (current->origin == CERTIFICATE_NONE)
         return text_fail (why,
-                          "%s was not renewed, because it is not a PEM certificate; copy it again from a "
-                          "member, or " S_SELF_SIGN,
+                          "%s was not renewed, because it is missing or is not a PEM certificate; copy it "
+                          "again from a member, or " S_SELF_SIGN,
                           current->path);
     return text_fail (why,
                       "%s was not renewed, because it is self-signed and clients would reject a new one; run "
