@@ -87,7 +87,7 @@ FOLDER_READMES = $(wildcard $(srcdir)/src/*/README.md $(srcdir)/src/*/*/README.m
     $(srcdir)/tests/*/README.md) \
     src/README.md include/README.md tests/README.md tools/README.md examples/README.md packaging/README.md clients/README.md
 
-DOCUMENTS = $(wildcard $(srcdir)/doc/*.md $(srcdir)/doc/*.png $(srcdir)/doc/*/*.md)
+DOCUMENTS = $(wildcard $(srcdir)/doc/*.md $(srcdir)/doc/*.png $(srcdir)/doc/*/*.md $(srcdir)/doc/drawings/*.svg)
 
 #  An example is built against the installed copy; distcheck runs this
 AM_DISTCHECK_CONFIGURE_FLAGS = --enable-werror
