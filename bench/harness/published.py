@@ -85,11 +85,6 @@ def _redis_rows (name: str, setup: str) -> list [Row]:
                 ('`GET`, pipelined', _redis (setup, 'GET, 50 x 64 in flight'))))]
 
 
-def _redis_multiples (setup: str) -> Row:
-    return [Cell (_redis (setup, 'PUT, 50 connections', 'WAITAOF'), 'multiple'),
-            Cell (_redis (setup, 'GET, 50 connections'), 'multiple')]
-
-
 def _client (language: str) -> Row:
     workloads = ('one PUT at a time', 'one GET at a time', '50 tasks, PUT', '50 tasks, GET')
     return [language, *(Cell (Figure ('client-libraries', f'{language} client: {what}'), 'named') for what in workloads)]
@@ -108,16 +103,9 @@ OWN = Figure ('followers-owned', 'until a follower has them')
 README = {
     'stores': Table (['zgrid compared with', 'Notes', 'Writes', 'Reads'], [
         ['etcd; three synced replicas', 'It promises the same as zgrid', *ETCD.multiples ()],
-        ['The same, with followers', 'Writes from 500 tasks that reach ten followers; a new follower reads 300,000 rows',
-         Cell (CHANGES, 'multiple'), Cell (SYNC, 'multiple')],
-        ['The same, with an owned table', 'The time until a follower has its 50,000 rows', Cell (OWN, 'multiple'), ''],
-        ['NATS KV; three synced replicas', 'Its writes are durable, but reads may be stale', *NATS.multiples ()],
         ['Olric; two replicas in memory', 'Its consistency is best effort', *OLRIC.multiples ()],
         ['Valkey Cluster with rueidis; two synced replicas', 'It does not wait for the replica, so a failover can lose writes',
-         *VALKEY_CLUSTER.multiples ()],
-        ['Valkey with `WAITAOF`, for Redis clients in the setup above; three synced replicas',
-         'Three disks have each write, but a failover is not guaranteed to keep it', *_redis_multiples ('sentinel mode')],
-        ['The same, for Redis clients at any member of a partitioned cluster', '', *_redis_multiples ('partitioned')]])}
+         *VALKEY_CLUSTER.multiples ()]])}
 
 BENCHMARKS = {
     'followers': Table (['', 'zgrid', 'etcd', BETTER], [
