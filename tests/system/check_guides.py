@@ -17,7 +17,7 @@ from guides import CLUSTER_PAGES, LOCAL_PAGES, OBJECT_STORAGE_PAGE, Block, Shell
 
 BUILD, SOURCE = os.path.abspath(BUILD), os.path.abspath(SOURCE)
 NOT_GUIDES = ("doc/README.md", "doc/benchmarks.md", "doc/consistency.md", "doc/limitations.md",
-              "doc/checking-the-promise.md", "doc/how-it-works.md")
+              "doc/checking-the-promise.md", "doc/how-it-works.md", "doc/clients.md")
 
 
 def write(path, text):

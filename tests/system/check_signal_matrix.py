@@ -1,6 +1,7 @@
 #!/usr/bin/python3 -B
-"""check_signal_matrix: measures the table in doc/supervising.md. Each signal goes to `zgrid lock`, `elect` and `keep`, and to
-flock, tini and timeout: directly, through the process group, a systemd unit and a terminal, and as process 1.
+"""check_signal_matrix: a signal reaches the program exactly once, as doc/supervising.md promises. Each signal goes to
+`zgrid lock`, `elect` and `keep`, and for comparison to flock, tini and timeout: directly, through the process group, a
+systemd unit and a terminal, and as process 1.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -21,6 +22,21 @@ from cluster import BUILD, PATIENCE, SOURCE, check, main, say, wait
 
 WRAPPERS = {"zgrid": ["zgrid lock {} --", "zgrid elect {} --", "zgrid keep {} here --"],
             "flock": ["flock /root/{}.lock"], "tini": ["tini -s --"], "timeout": ["timeout 300"]}
+#  How often one signal reaches the program. A range means that it is sent several times, and the kernel may merge the copies.
+EXPECTED = """\
+| Sent to | Signals | `zgrid` | `flock` | `tini` | `timeout` |
+|---|---|---|---|---|---|
+| The wrapper | TERM, INT, QUIT, HUP | 1 | 0 | 1 | 1 to 2 |
+| The wrapper | USR1, USR2 | 1 | 0 | 1 | 0 |
+| Its process group | TERM, INT, QUIT, HUP | 1 | 1 | 1 | 1 to 3 |
+| Its process group | USR1, USR2 | 1 | 1 | 1 | 1 |
+| Its systemd unit | TERM, INT, QUIT, HUP | 1 | 1 | 1 to 2 | 1 to 3 |
+| Its systemd unit | USR1, USR2 | 1 | 1 | 1 to 2 | 1 |
+| Its terminal | INT, QUIT | 1 | 1 | 1 | 1 to 3 |
+| Its terminal | HUP | 1 | 1 | 1 | 1 to 2 |
+| Process 1 | TERM, INT, QUIT, HUP | 1 | 0 | 1 | 1 to 2 |
+| Process 1 | USR1, USR2 | 1 | 0 | 1 | 0 |
+"""
 Sender = Callable[[signal.Signals], object]
 
 
@@ -84,10 +100,8 @@ def count(system: System, name: str, target: str, wrapper: str, sent: str, least
 
 
 def read_cells() -> Iterator[tuple[str, str, str, int, int]]:
-    """Yields the target, the wrapper, the signal, and the lowest and highest documented count."""
-    text = pathlib.Path(SOURCE, "doc/supervising.md").read_text(encoding="utf-8")
-    table = text[text.index("| Sent to"):].partition("\n\n")[0]
-    header, _, *rows = ([cell.strip(" `") for cell in line.strip("|").split("|")] for line in table.splitlines())
+    """Yields the target, the wrapper, the signal, and the lowest and highest expected count."""
+    header, _, *rows = ([cell.strip(" `") for cell in line.strip("|").split("|")] for line in EXPECTED.splitlines())
     for target, signals, *cells in rows:
         for column, cell in zip(header[2:], cells, strict=True):
             for wrapper in WRAPPERS[column]:
