@@ -187,7 +187,7 @@ s_note_finding (void *arg, const finding_t *finding)
     //  These hints describe how the schedule has set up its cluster.
     bool is_intended = finding->kind == FINDING_IN_MEMORY || finding->kind == FINDING_VOTERS_IN_MEMORY
                        || finding->kind == FINDING_ZONE_QUORUM || finding->kind == FINDING_ZONE_REPLICAS
-                       || finding->kind == FINDING_NO_FLOOR
+                       || finding->kind == FINDING_NO_FLOOR || finding->kind == FINDING_ZONE_FLOOR
                        || (finding->kind == FINDING_UPGRADE && asked->sim->plan.levels);
     if (info->level == FINDING_FAULT)
         result->fault = info->name;

@@ -228,6 +228,7 @@ typedef struct {
     uint64_t seed_bit;   // Stands for this seed in `reached_by` and `own_seeds`
     uint64_t reached_by; // The seeds that are other addresses of this node
     bool seed;
+    bool invites;    // It has been told to bootstrap a cluster, and takes along those that promise it
     uint8_t level;   // The newest format level that it knows
     member_t member; // Once it has answered
     char endpoint[CLUSTER_ENDPOINT_MAX];

@@ -11,6 +11,7 @@
 #include "cluster/membership/recovery.h"
 #include "cluster/view/map_change.h"
 #include "cluster/placement/voters.h"
+#include "protocol/feature.h"
 
 #define CALL_PERIODS 4     // How long a founder waits for its seeds, and for members that know its address
 #define CONTACT_PERIODS 10 // An address that has not answered so many times is dropped
@@ -96,7 +97,8 @@ s_contacted (cluster_t *self, const meeting_t *meeting)
     }
     snprintf (contact->endpoint, sizeof contact->endpoint, "%s", endpoint);
     contact->member = *member;
-    contact->promise = meeting->meet->promise;
+    contact->invites = meeting->meet->promise == BOOTSTRAP_INVITES;
+    contact->promise = contact->invites ? member->id : meeting->meet->promise;
     contact->level = meeting->about.level;
     contact->heard_at = self->now ? self->now : 1;
     return contact;
@@ -180,6 +182,36 @@ s_add_others (cluster_t *self, const char *seed)
         s_add_node (self, self->id, seed);
 }
 
+//  The newest level that all nodes heard so far know, so that none of them is locked out (ADR 25).
+static uint8_t
+s_level (const cluster_t *self)
+{
+    uint8_t level = self->config.level;
+    for (uint32_t index = 0; index < self->contacts_count; index++)
+        if (bootstrap_is_fresh (self, &self->contacts[index]) && self->contacts[index].level < level)
+            level = self->contacts[index].level;
+    return level;
+}
+
+//  True if this node bootstraps a cluster even though some seeds do not answer. A setting stays in the
+//  configuration after the first start, so it does not count for a node that has lost its data.
+static bool
+s_is_ordered (const cluster_t *self)
+{
+    return self->config.before || self->is_init_requested
+           || (self->config.bootstrap && !self->config.has_joined);
+}
+
+static node_id_t
+s_announced_promise (const cluster_t *self)
+{
+    if (!self->promise)
+        return self->config.has_joined ? BOOTSTRAP_NOT_NEW : 0;
+    bool invites = self->state == CLUSTER_MEETING && self->promise == self->id && s_is_ordered (self)
+                   && !self->config.before && s_level (self) >= FEATURE_REPLICA_FLOOR;
+    return invites ? BOOTSTRAP_INVITES : self->promise;
+}
+
 //  Sends MEET or MEET_ANSWER, with the nodes in self->list.
 static void
 s_send_meet (cluster_t *self, peer_type_t type, node_id_t to, const char *endpoint, uint64_t cluster)
@@ -189,8 +221,7 @@ s_send_meet (cluster_t *self, peer_type_t type, node_id_t to, const char *endpoi
     meet_msg_t meet = { .partitions = self->config.partitions,
                         .member = buf_bytes (&member),
                         .known_version = self->known && self->listed ? self->known->view->version : 0,
-                        .promise = !self->promise && self->config.has_joined ? BOOTSTRAP_NOT_NEW
-                                                                             : self->promise,
+                        .promise = s_announced_promise (self),
                         .others = buf_bytes (&self->list),
                         .has_identity = true,
                         .identity = about_identity (self) };
@@ -288,17 +319,6 @@ s_add_member (view_t *view, const member_t *from)
     member.status = MEMBER_UP;
     member.generation = member_starts (from) << MEMBER_STARTS_SHIFT | 1;
     return view_add_member (view, &member) != NULL;
-}
-
-//  The newest level that all nodes heard so far know, so that none of them is locked out (ADR 25).
-static uint8_t
-s_level (const cluster_t *self)
-{
-    uint8_t level = self->config.level;
-    for (uint32_t index = 0; index < self->contacts_count; index++)
-        if (bootstrap_is_fresh (self, &self->contacts[index]) && self->contacts[index].level < level)
-            level = self->contacts[index].level;
-    return level;
 }
 
 //  The state of a node alone after a restart: the new process has the partitions of the one before, in new
@@ -500,15 +520,6 @@ s_gives_way (const cluster_t *self)
     return false;
 }
 
-//  True if this node bootstraps a cluster even though some seeds do not answer. A setting stays in the
-//  configuration after the first start, so it does not count for a node that has lost its data.
-static bool
-s_is_ordered (const cluster_t *self)
-{
-    return self->config.before || self->is_init_requested
-           || (self->config.bootstrap && !self->config.has_joined);
-}
-
 //  Alone, at once or after a while.
 static void
 s_try_alone (cluster_t *self)
@@ -531,15 +542,37 @@ s_waits_in_vain (const cluster_t *self)
            && self->now - self->joining_at > JOIN_PERIODS * bootstrap_period (self);
 }
 
+//  If the waiting nodes joined later, the first writes would have only one replica.
+static void
+s_accept_invitation (cluster_t *self)
+{
+    if (self->state != CLUSTER_MEETING || self->promise || s_is_ordered (self) || s_brings_cluster (self)
+        || self->config.join_only || !bootstrap_is_persistent (self))
+        return;
+    const contact_t *host = nullptr;
+    for (const contact_t *contact = self->contacts; contact < self->contacts + self->contacts_count;
+         contact++)
+        if (contact->invites && bootstrap_is_fresh (self, contact) && (!host || contact->id < host->id))
+            host = contact;
+    if (!host)
+        return;
+    self->promise = host->id;
+    self->promised_at = self->now;
+    bootstrap_meet (self, host->id, host->endpoint);
+}
+
 static void
 s_try_to_found (cluster_t *self)
 {
     const cluster_config_t *config = &self->config;
-    if ((config->join_only && !config->before) || (config->has_joined && !s_is_ordered (self))
+    s_accept_invitation (self);
+    if ((config->join_only && !config->before)
+        || (config->has_joined && !s_is_ordered (self) && !self->promise)
         || (self->called_at && self->now - self->called_at < CONTACT_PERIODS * bootstrap_period (self)))
         return;
     if (self->state == CLUSTER_MEETING
-        && (s_is_ordered (self) || (config->expect <= 1 && !s_has_seeds (self)))) {
+        && (s_is_ordered (self) || (config->expect <= 1 && !s_has_seeds (self)))
+        && (!self->promise || self->promise == self->id)) {
         s_try_alone (self);
         return;
     }

@@ -9,6 +9,8 @@
 
 //  Sent in place of a promise by a node that has no data, but remembers having been in a cluster.
 constexpr node_id_t BOOTSTRAP_NOT_NEW = UINT64_MAX;
+//  Sent in place of its own ID by a node that an operator has told to bootstrap a cluster.
+constexpr node_id_t BOOTSTRAP_INVITES = UINT64_MAX - 1;
 
 //  The interval between MEET messages.
 static inline uint64_t

@@ -207,6 +207,31 @@ s_find_zones (const view_t *view, const s_reporter_t *reporter)
             &(finding_t) { .kind = FINDING_ZONE_REPLICAS, .number = count, .map = first->zone });
 }
 
+static uint32_t
+s_count_data_members_outside (const view_t *view, const member_t *member)
+{
+    uint32_t count = 0;
+    for (const member_t *other = view->members; other < view->members + view->members_count; other++)
+        count += !other->witness && other != member && !members_share_zone (other, member);
+    return count;
+}
+
+//  A zone that holds a quorum stops the cluster anyway, and has been reported for that.
+static void
+s_find_zone_below_floor (const view_t *view, const s_reporter_t *reporter)
+{
+    voters_t voters = voters_of (view);
+    if (view_floor (view) < VIEW_FLOOR || voters_majority_zone (&voters, view))
+        return;
+    for (const member_t *member = view->members; member < view->members + view->members_count; member++)
+        if (member->zone[0] && s_count_data_members_outside (view, member) < view_floor (view)) {
+            reporter->report (
+                reporter->arg,
+                &(finding_t) { .kind = FINDING_ZONE_FLOOR, .limit = view_floor (view), .map = member->zone });
+            return;
+        }
+}
+
 //  A standalone node is not reported: it is obviously a single point of failure.
 static void
 s_find_single_voter (const view_t *view, const s_reporter_t *reporter)
@@ -555,6 +580,7 @@ health_find (const health_t *self, health_fn *report, void *arg)
     s_report (&reporter, FINDING_RESTORING, view->restoring != 0, 0);
     s_find_single_voter (view, &reporter);
     s_find_zones (view, &reporter);
+    s_find_zone_below_floor (view, &reporter);
     s_find_in_memory (view, &reporter);
     if (self->level_known > view->level)
         s_report (&reporter, FINDING_UPGRADE, self->level_known, view->level);

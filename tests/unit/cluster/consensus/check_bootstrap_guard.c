@@ -177,6 +177,22 @@ TEST_LOOP (init_on_one_node_or_both_makes_one_cluster, 1, 3)
     ck_assert_uint_eq (s_init (0), ZGRID_EXISTS);
 }
 
+TEST (init_takes_the_waiting_nodes_along_so_that_the_first_write_has_two_replicas)
+{
+    s_grid.config.copies = 3;
+    s_grid.config.has_joined = true;
+    for (unsigned node = 0; node < 3; node++)
+        s_start ("");
+    s_assert_all_wait ();
+
+    ck_assert_uint_eq (s_init (1), ZGRID_OK);
+    for (unsigned step = 0; step < 2000 && !cluster_view (s_node (1)); step++)
+        grid_run (&s_grid, 5);
+
+    ck_assert_uint_eq (cluster_view (s_node (1))->members_count, 3);
+    ck_assert_uint_eq (view_floor (cluster_view (s_node (1))), 2);
+}
+
 TEST_LOOP (init_is_rejected_by_a_witness_and_by_a_node_that_may_only_join, 0, 2)
 {
     s_grid.config.self.witness = _i == 0;

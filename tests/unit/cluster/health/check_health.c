@@ -415,6 +415,23 @@ TEST (a_single_voter_allows_only_an_orderly_stop)
     s_end ();
 }
 
+TEST (a_zone_without_which_the_floor_cannot_be_met_gets_a_hint)
+{
+    s_begin (4, 3);
+    s_view->floor = VIEW_FLOOR;
+    s_view->voters[0] = s_view->members[3].id;
+    s_view->voters[1] = s_view->members[1].id;
+    s_view->voters[2] = s_view->members[2].id;
+    for (uint32_t at = 0; at < 4; at++)
+        s_view->members[at].zone[0] = "aabc"[at];
+    s_look (true, false);
+    ck_assert_uint_eq (s_found[FINDING_ZONE_FLOOR], 0);
+
+    s_view->members[3].witness = true;
+    ck_assert (s_says (FINDING_ZONE_FLOOR, "outside zone a"));
+    s_end ();
+}
+
 TEST (a_zone_that_the_cluster_depends_on_gets_a_hint)
 {
     s_begin (3, 2);
