@@ -4,6 +4,7 @@ that they read; and the jobs of a queue follow it through Redis commands, within
 
 SPDX-License-Identifier: MPL-2.0
 """
+import itertools
 import json
 import os
 import socket
@@ -13,6 +14,9 @@ import time
 
 from cluster import BUILD, PATIENCE, check, main, zgp
 from storage import Disk
+
+ROUTES = (lambda words: [words], lambda words: [b"MULTI", words, b"EXEC"],
+          lambda words: [b"EVAL \"return redis.call(unpack(ARGV))\" 0 " + words])
 
 
 class Server:
@@ -199,9 +203,7 @@ def reads_without_using(server):
 
 
 def follows_redis_commands(server):
-    routes = (lambda words: [words], lambda words: [b"MULTI", words, b"EXEC"],
-              lambda words: [b"EVAL \"return redis.call(unpack(ARGV))\" 0 " + words])
-    for number, route in enumerate(routes):
+    for number, route in enumerate(ROUTES):
         for ready in ["third"], ["%0300d" % job for job in range(1000)]:
             first, second = b"one%d" % number, b"two%d" % number
             near = b"{%s}near" % second
@@ -227,6 +229,35 @@ def follows_redis_commands(server):
                 server.expect("default", key, [], 0, 0)
 
 
+def overwrites_jobs_only_if_asked(server):
+    """The destination is a queue without a key, because all its jobs are leased or delayed."""
+    large = ["%0300d" % job for job in range(1000)]
+    cases = [(b"RENAMENX %s %s", ["new"], ["new"], 2, 1), (b"COPY %s %s", ["new"], ["new"], 2, 1),
+             (b"RENAMENX %s %s", large, large, 2, 1), (b"RENAME %s %s", large, large, 0, 0),
+             (b"RENAMENX %s %s", "text", [], 2, 1), (b"COPY %s %s", "text", [], 2, 1), (b"MSETNX %s 1 %s 1", None, [], 2, 1),
+             (b"SORT %s ALPHA STORE %s", None, [], 0, 0), (b"SORT %s ALPHA STORE %s", ["new"], ["new"], 0, 0)]
+    for number, (route, tag) in enumerate(itertools.product(ROUTES, (b"", b"{t}"))):
+        for at, (command, value, *expected) in enumerate(cases):
+            source, queue = (b"%s%s%d-%d" % (tag, name, number, at) for name in (b"source", b"queue"))
+            server.fill("default", queue, [])
+            if value == "text":
+                server.redis(b"SET %s text" % source)
+            elif value:
+                server.peer.ask("UPDATE", "default", source, ["RPUSH", *value])
+            server.redis(*route(command % (source, queue)))
+            if value == "text" or command.startswith(b"MSETNX"):  # The string hides the queue
+                check(server.redis(b"GETDEL " + queue)[0], "%r has stored nothing" % command)
+            server.expect("default", queue, *expected)
+        source, queue = b"%sfull%d" % (tag, number), b"%sbusy%d" % (tag, number)
+        server.fill("default", source, ["third"])
+        server.fill("default", queue, [])
+        server.redis(*route(b"RENAMENX %s %s" % (source, queue)), *route(b"COPY %s %s" % (source, queue)))
+        server.expect("default", source, ["third"], 2, 1)
+        server.expect("default", queue, [], 2, 1)
+        server.redis(*route(b"SUNIONSTORE %s %snone" % (queue, tag)))
+        server.expect("default", queue, [], 0, 0)
+
+
 def scenario():
     with Disk(sync="no") as disk:
         disk.node.start("--data-dir", disk.data).ready()
@@ -234,7 +265,7 @@ def scenario():
                 socket.create_connection((disk.node.host, disk.node.client_port), 20 * PATIENCE) as connection:
             server = Server(disk, peer, connection)
             for test in (dumps_all_jobs, copies_leases_of_all_kinds, copies_busy_queues, fails_after_evictions,
-                         names_what_it_omits, reads_without_using, follows_redis_commands):
+                         names_what_it_omits, reads_without_using, follows_redis_commands, overwrites_jobs_only_if_asked):
                 test(server)
 
 

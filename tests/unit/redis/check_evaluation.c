@@ -6,9 +6,12 @@
 
 #include "lib/redis_rig.h"
 #include "lib/test.h"
+#include "monitoring/http/tree.h"
+#include "protocol/slot.h"
 #include "redis/connection/multi.h"
 #include "redis/scripting/script_runner.h"
 #include "redis/transactions/optimistic.h"
+#include "storage/companions/job_lease.h"
 
 static redis_rig_t s_rig;
 static unsigned s_runs;
@@ -41,26 +44,46 @@ s_compile (void *machine, bytes_t text, const char *id, buf_t *why)
     return false;
 }
 
+//  Sends a native request straight to the storage. The reply is valid until the next one.
+static reply_t
+s_ask (op_t op, bytes_t key, value_t value, options_t options)
+{
+    static uint8_t kept[512];
+    buf_t body = BUF_INIT, out = BUF_INIT;
+    request_batch_t batch = { .moment = s_rig.moment };
+    mp_reader_t reader;
+    reply_t reply;
+    wire_begin (&body);
+    wire_begin (&out);
+    wire_request (&body, 1, op, bytes_str ("default"), &key, &value, &options);
+    ck_assert (wire_open (buf_bytes (&body), &batch.reader)
+               && !storage_batch (s_rig.storage, &batch, &out, SIZE_MAX) && out.size <= sizeof kept);
+    memcpy (kept, out.data, out.size);
+    ck_assert (wire_open (bytes_of (kept, out.size), &reader)
+               && wire_next_reply (&reader, &reply) == WIRE_RECORD);
+    buf_clear (&body);
+    buf_clear (&out);
+    return reply;
+}
+
+static char s_receipt[LEASE_RECEIPT_DIGITS];
+static options_t s_ack_options;
+static unsigned s_acks;
+
+//  "WORKER queue": a worker ends its lease while the script runs.
+static void
+s_worker (bytes_t queue)
+{
+    value_t receipt = value_bytes (bytes_of (s_receipt, sizeof s_receipt));
+    s_acks += s_ask (OP_ACK, queue, receipt, s_ack_options).status == ZGRID_OK;
+}
+
 //  "RIVAL key": a client of another member increments the key while the script runs, unless it is locked.
 static void
 s_rival (bytes_t key)
 {
-    buf_t body = BUF_INIT, out = BUF_INIT;
-    request_batch_t batch = { .moment = s_rig.moment };
-    value_t one = value_int (1);
-    mp_reader_t reader;
-    reply_t reply;
-    if (s_rival_writes == s_rival_writes_max)
-        return;
-    wire_begin (&body);
-    wire_begin (&out);
-    wire_request (&body, 1, OP_INCR, bytes_str ("default"), &key, &one, NULL);
-    ck_assert (wire_open (buf_bytes (&body), &batch.reader)
-               && !storage_batch (s_rig.storage, &batch, &out, SIZE_MAX));
-    ck_assert (wire_open (buf_bytes (&out), &reader) && wire_next_reply (&reader, &reply) == WIRE_RECORD);
-    s_rival_writes += reply.status == ZGRID_OK;
-    buf_clear (&body);
-    buf_clear (&out);
+    if (s_rival_writes < s_rival_writes_max)
+        s_rival_writes += s_ask (OP_INCR, key, value_int (1), (options_t) { 0 }).status == ZGRID_OK;
 }
 
 //  "DERIVE": sets 600 keys whose names change with each write of the rival.
@@ -102,6 +125,8 @@ s_run (void *machine, const script_run_t *run, buf_t *reply)
             run->log (run->arg, (unsigned) (*args[1].data - '0'), args[2]);
         else if (bytes_equal (args[0], bytes_str ("RIVAL")))
             s_rival (args[1]);
+        else if (bytes_equal (args[0], bytes_str ("WORKER")))
+            s_worker (args[1]);
         else if (bytes_equal (args[0], bytes_str ("TICK")))
             s_rig.moment.now += 600;
         else if (bytes_equal (args[0], bytes_str ("DERIVE")) ? !s_derive (run, &last)
@@ -132,7 +157,7 @@ s_set_up (void)
     gateway_config_t config = s_config ();
     s_rig.threads = true;
     s_rival_writes_max = UINT32_MAX;
-    s_rival_writes = s_runs = 0;
+    s_rival_writes = s_runs = s_acks = 0;
     config.node = 1;
     redis_rig_open (&s_rig, &config);
     s_rig.local = false;
@@ -198,6 +223,105 @@ TEST (a_read_of_one_key_needs_no_second_request)
     s_eval (0, "GET {a}1;GET {a}2", "{a}1 {a}2"); // Of one moment
     ck_assert_str_eq (s_said (0), "$-1\r\n");
     ck_assert_uint_eq (s_rig.records, 1 + 3);
+}
+
+static void
+s_push_job (const char *queue, uint64_t delay)
+{
+    buf_t words = BUF_INIT;
+    wire_add_array (&words, 2);
+    wire_add_text (&words, "RPUSH");
+    wire_add_text (&words, "job");
+    const value_t value = { .kind = VALUE_TREE, .bytes = buf_bytes (&words) };
+    const options_t options = { .given = OPT_queue | (delay ? OPT_delay : 0), .delay = delay };
+    ck_assert_uint_eq (s_ask (OP_UPDATE, bytes_str (queue), value, options).status, ZGRID_OK);
+    buf_clear (&words);
+}
+
+static void
+s_fill_queue (const char *queue, unsigned ready, unsigned leased, unsigned delayed)
+{
+    for (unsigned count = 0; count < ready + leased + delayed; count++)
+        s_push_job (queue, count < delayed ? 60000 : 0);
+    while (leased--) {
+        mp_reader_t taken = mp_of (
+            s_ask (OP_TAKE, bytes_str (queue), value_nil (), (options_t) { 0 }).value.bytes);
+        uint32_t count;
+        bytes_t receipt;
+        ck_assert (mp_array (&taken, &count) && mp_bytes (&taken, &receipt));
+        memcpy (s_receipt, receipt.data, sizeof s_receipt);
+    }
+}
+
+//  Returns the numbers of ready, leased and delayed jobs.
+static const char *
+s_jobs (const char *queue)
+{
+    static char text[64];
+    bytes_t tree = s_ask (OP_JOBS, bytes_str (queue), value_nil (), (options_t) { 0 }).value.bytes;
+    snprintf (text, sizeof text, "%u %u %u", (unsigned) tree_number (tree, "ready"),
+              (unsigned) tree_number (tree, "leased"), (unsigned) tree_number (tree, "delayed"));
+    return text;
+}
+
+//  Returns a key in the partition of "q". The rig has no router for commits across partitions.
+static const char *
+s_neighbor (bool shares_slot)
+{
+    static char name[16];
+    uint32_t slot = slot_of_key (bytes_str ("q")), partitions = s_rig.config.partitions;
+    for (unsigned number = 0; !shares_slot; number++) {
+        snprintf (name, sizeof name, "n%u", number);
+        uint32_t other = slot_of_key (bytes_str (name));
+        if (other != slot && slot_partition (other, partitions) == slot_partition (slot, partitions))
+            return name;
+    }
+    return "{q}n";
+}
+
+//  Runs a script in which each @ stands for `other`. All keys are declared, so the first run has its data.
+static const char *
+s_eval_on_queues (const char *pattern, const char *other)
+{
+    char text[256], keys[128], *end = text;
+    for (; *pattern; pattern++)
+        end += *pattern == '@' ? sprintf (end, "%s", other) : sprintf (end, "%c", *pattern);
+    snprintf (keys, sizeof keys,
+              other[0] == '{' ? "%s q {q}.zgrid-delayed %s:zgrid-delayed"
+                              : "%s q {q}.zgrid-delayed {%s}.zgrid-delayed",
+              other, other);
+    s_eval (0, text, keys);
+    return s_said (0);
+}
+
+TEST_LOOP (a_lease_that_ends_during_a_move_is_not_copied, 0, 8)
+{
+    const char *other = s_neighbor (_i & 1);
+    bool copies = _i & 2, delays = _i & 4;
+    s_fill_queue ("q", 1, 2, 0);
+    s_ack_options = (options_t) { .given = delays ? OPT_release | OPT_delay : 0, .delay = 60000 };
+    ck_assert_str_eq (s_eval_on_queues (copies ? "COPY q @;WORKER q" : "RENAMENX q @;WORKER q", other),
+                      ":1\r\n");
+    ck_assert_uint_eq (s_acks, 1);
+    ck_assert_str_eq (s_jobs (other), delays ? "2 0 1" : "2 0 0");
+    ck_assert_str_eq (s_jobs ("q"), !copies ? "0 0 0" : delays ? "1 1 1" : "1 1 0");
+}
+
+TEST_LOOP (a_script_moves_each_job_once, 0, 12)
+{
+    static const char *const cases[][2] = {
+        { "RENAME q @;RENAME @ q;RENAME q @", "3 0 1" },
+        { "COPY q @;RENAME q @", "3 0 1" },
+        { "COPY q @;RENAME @ q;RENAME q @", "3 0 1" },
+        { "COPY q @;DEL q;RENAMENX @ q;RENAME q @", "3 0 1" },
+        { "COPY q @;DEL q {q}none;RENAMENX @ q;RENAME q @", "3 0 1" },
+        { "COPY q @;EXPIRE q 0;RENAMENX @ q;RENAME q @", "3 0 1" },
+    };
+    const char *other = s_neighbor (_i % 2);
+    s_fill_queue ("q", 1, 2, 1);
+    ck_assert_str_eq (s_eval_on_queues (cases[_i / 2][0], other), "+OK\r\n");
+    ck_assert_str_eq (s_jobs (other), cases[_i / 2][1]);
+    ck_assert_str_eq (s_jobs ("q"), "0 0 0");
 }
 
 static void

@@ -211,6 +211,7 @@ s_compute (optimistic_t *attempt)
     value_t value = value_bytes (buf_bytes (&source->value));
     buf_t *map = request_scratch (request);
     int64_t number;
+    options.given |= way->nx ? OPT_whole : 0; // A queue without an entry keeps its jobs
     //  Only a sandbox can read all nodes of a collection, or move a value that exceeds the limit.
     if (source->is_collection || source->value.size > request_config (request)->value_max) {
         optimistic_end (attempt);

@@ -314,13 +314,14 @@ cmd_msetnx (redis_request_t *request)
         request_fail (request, MULTI_TOO_MANY);
         return;
     }
+    static const options_t keeps_jobs = { .given = OPT_whole }; // Of a queue without an entry
     for (uint32_t at = 1; at < count; at += 2) {
         grid_request_t put = { OP_PUT,
                                request_map (request),
                                request_arg (request, at),
                                true,
                                value_bytes (request_arg (request, at + 1)),
-                               NULL };
+                               &keeps_jobs };
         exec_value_condition (&value, request_map (request), request_arg (request, at), 0);
         exec_value_record (&value, &put);
     }

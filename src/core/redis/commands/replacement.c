@@ -20,6 +20,7 @@ typedef struct {
     bytes_t map, key;
     unsigned cause;
     bool is_started; // It has its first piece
+    bool keeps_jobs; // It is not overwritten, so a queue with its name keeps its leased and delayed jobs
 } replaced_key_t;
 
 static bool
@@ -32,6 +33,7 @@ static bool
 s_change (const replaced_key_t *self, op_t op, value_t value, options_t options, unsigned cause)
 {
     options = request_with_cause (options, cause);
+    options.given |= self->keeps_jobs ? OPT_whole : 0;
     grid_request_t record = { op, self->map, self->key, true, value, &options };
     reply_t reply;
     return s_call (self->request, &record, &reply)
@@ -196,7 +198,8 @@ s_move (redis_request_t *request, const grid_request_t *record, reply_t *reply, 
     const options_t *options = record->options;
     replaced_key_t source = { request, record->map, record->key, .cause = record->op };
     replaced_key_t target = { request, options->given & OPT_into ? options->into : record->map,
-                              record->value.bytes, .cause = record->op };
+                              record->value.bytes, .cause = record->op,
+                              .keeps_jobs = options->given & OPT_nx };
     grid_request_t exists = { OP_EXISTS, target.map, target.key, true, value_nil (), NULL };
     if (!s_call (request, record, reply))
         return false;
@@ -220,6 +223,16 @@ s_add_leased_jobs (const replaced_key_t *target, const buf_t *push)
                                               "workers, and try again when they have finished");
     value_t value = { .kind = VALUE_TREE, .bytes = buf_bytes (push) };
     return s_change (target, OP_UPDATE, value, (options_t) { 0 }, LOG_CAUSE_STEP);
+}
+
+//  The source has no entry any more, and the option plain leaves its schedule to s_move_schedule.
+static bool
+s_end_leases (const replaced_key_t *source)
+{
+    static const options_t leases_only = { .given = OPT_plain };
+    const grid_request_t removal = { OP_DEL, source->map, source->key, true, value_nil (), &leases_only };
+    reply_t reply;
+    return s_call (source->request, &removal, &reply);
 }
 
 //  The keys of the schedules that belong to the source and the target. A name that cannot have one is empty.
@@ -254,6 +267,25 @@ s_examine (const replaced_key_t *key, const grid_request_t *record, schedules_t 
                                    &schedules->target));
 }
 
+//  The destination then counts as taken, because its delayed jobs would be overwritten.
+static bool
+s_check_collision (const replaced_key_t *source, const replaced_key_t *target, const schedules_t *schedules,
+                   bool *collides)
+{
+    const grid_request_t probes[] = {
+        { OP_EXISTS, source->map, buf_bytes (&schedules->source), true, value_nil (), nullptr },
+        { OP_EXISTS, target->map, buf_bytes (&schedules->target), true, value_nil (), nullptr },
+    };
+    *collides = schedules->source.size && schedules->target.size;
+    for (size_t at = 0; *collides && at < sizeof probes / sizeof probes[0]; at++) {
+        reply_t reply;
+        if (!s_call (source->request, &probes[at], &reply))
+            return false;
+        *collides = reply.status == ZGRID_OK;
+    }
+    return true;
+}
+
 static bool
 s_move_schedule (const replaced_key_t *target, grid_request_t record, const schedules_t *schedules)
 {
@@ -270,7 +302,7 @@ s_move_schedule (const replaced_key_t *target, grid_request_t record, const sche
     if (record.key.size && !s_call (request, &exists, &reply))
         return false;
     if (reply.status != ZGRID_OK)
-        return !replaced.key.size || s_remove (&replaced, OP_DEL);
+        return !replaced.key.size || target->keeps_jobs || s_remove (&replaced, OP_DEL);
     if (!replaced.key.size)
         return request_fail (request, "ERR " QUEUE_BAD_NAME);
     return s_move (request, &record, &reply, &in_pieces) && collection_has_result (request, &reply);
@@ -284,18 +316,23 @@ replacement_move (redis_request_t *request, const grid_request_t *record, reply_
     grid_request_t move = *record;
     const replaced_key_t source = { request, record->map, record->key, .cause = record->op };
     const replaced_key_t target = { request, options.given & OPT_into ? options.into : record->map,
-                                    record->value.bytes, .cause = record->op };
+                                    record->value.bytes, .cause = record->op,
+                                    .keeps_jobs = options.given & OPT_nx };
     schedules_t schedules = { BUF_INIT, BUF_INIT };
-    bool is_in_place = request_is_in_place (request), in_pieces = false, is_queue = false;
+    bool is_in_place = request_is_in_place (request), in_pieces = false, is_queue = false, collides = false;
     options.given |= s_moves_jobs (request);
     move.options = &options;
     bool good = (is_in_place || s_examine (&source, &move, &schedules, &is_queue))
-                && s_move (request, &move, reply, &in_pieces);
+                && (!is_queue || !target.keeps_jobs
+                    || s_check_collision (&source, &target, &schedules, &collides));
+    *reply = (reply_t) { .status = ZGRID_EXISTS };
+    good = good && (collides || s_move (request, &move, reply, &in_pieces));
     if (good && reply->status == ZGRID_OK && is_in_place && in_pieces)
         good = s_examine (&target, &move, &schedules, &is_queue);
     if (good && reply->status == ZGRID_OK && is_queue) {
         const buf_t *push = request_leased_jobs (request, source.key);
-        good = (!push || s_add_leased_jobs (&target, push)) && s_move_schedule (&target, move, &schedules);
+        good = (!push || s_add_leased_jobs (&target, push)) && s_move_schedule (&target, move, &schedules)
+               && (!push || record->op == OP_COPY || s_end_leases (&source));
         *reply = (reply_t) { .status = ZGRID_OK };
     }
     buf_clear (&schedules.source);

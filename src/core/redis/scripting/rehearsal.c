@@ -10,6 +10,7 @@
 #include "base/text/args.h"
 #include "base/mem.h"
 #include "data/collections/collection.h"
+#include "protocol/queue_keys.h"
 #include "redis/connection/far_expiry.h"
 #include "redis/connection/connection_impl.h"
 #include "redis/connection/gateway_access.h"
@@ -99,12 +100,29 @@ s_load_key (rehearsal_t *self, uint32_t database, bytes_t name)
     return true;
 }
 
+//  At the primary, deleting a queue also deletes its schedule. The copy catches up when it is needed.
+static void
+s_drop_deleted_schedule (rehearsal_t *self, bytes_t name)
+{
+    bytes_t owner = queue_key_of_schedule (name);
+    if (owner.size == name.size)
+        return;
+    read_key_t *queue = read_set_find (self->script->keys, self->caller.database, owner);
+    const read_key_t *schedule = read_set_find (self->script->keys, self->caller.database, name);
+    if (queue && queue->has_deleted_schedule && schedule) {
+        (void) s_apply (self, OP_DEL, schedule);
+        queue->has_deleted_schedule = false;
+    }
+}
+
 static bool
 s_load_for_command (void *arg, bytes_t name)
 {
     rehearsal_t *self = arg;
     self->counts_changes = false;
     bool loaded = self->misses < self->script->keys_max && s_load_key (self, self->caller.database, name);
+    if (loaded)
+        s_drop_deleted_schedule (self, name);
     self->counts_changes = true;
     return loaded;
 }
@@ -165,8 +183,11 @@ static const buf_t *
 s_leased_jobs (void *arg, bytes_t queue)
 {
     const rehearsal_t *self = arg;
-    const read_key_t *key = read_set_find (self->script->keys, self->caller.database, queue);
-    return key ? key->leased : nullptr;
+    read_key_t *key = read_set_find (self->script->keys, self->caller.database, queue);
+    if (!key || key->has_ended_leases)
+        return nullptr;
+    key->has_copied_leases = true;
+    return key->leased;
 }
 
 //  For gateway_port_t.record_only.
@@ -177,6 +198,7 @@ s_record_only (void *arg, const grid_request_t *record, uint64_t cost)
     if (!s_is_final (self))
         return false;
     self->has_skipped = true;
+    rehearsal_flush_removal (self);
     exec_value_record (self->script->changes, record);
     exec_value_set_cost (self->script->changes, cost);
     return true;
@@ -269,6 +291,7 @@ rehearsal_destroy (rehearsal_t **self_p)
     buf_clear (&self->missing);
     buf_clear (&self->plain);
     buf_clear (&self->moved);
+    buf_clear (&self->removal);
     buf_clear (&self->map);
     mem_free (self);
     *self_p = NULL;
@@ -529,6 +552,20 @@ s_destination (const rehearsal_t *self, const bytes_t *args, uint32_t count)
     return database;
 }
 
+//  COPY must see the delayed jobs of its destination, but can load keys only from its own database.
+static bool
+s_load_foreign_schedule (rehearsal_t *self, bytes_t source, bytes_t destination)
+{
+    const read_key_t *key = read_set_find (self->script->keys, self->caller.database, source);
+    if (self->destination == self->caller.database || !key || (key->version && !key->is_collection))
+        return true;
+    buf_t name = BUF_INIT;
+    bool is_valid = queue_key_with (destination, QUEUE_SCHEDULE, &name);
+    bool is_loaded = !name.failed && (!is_valid || s_load_key (self, self->destination, buf_bytes (&name)));
+    buf_clear (&name);
+    return is_loaded;
+}
+
 //  Copies the keys of a command that are not there yet, and notes those that are missing. False: no memory.
 static bool
 s_load (rehearsal_t *self, const command_t *command, const bytes_t *args, uint32_t count)
@@ -541,7 +578,8 @@ s_load (rehearsal_t *self, const command_t *command, const bytes_t *args, uint32
         bool is_destination = at == 1 && command->id == COMMAND_ID_COPY;
         if (is_destination)
             self->destination = s_destination (self, args, count);
-        if (!s_load_key (self, is_destination ? self->destination : self->caller.database, name))
+        if (!s_load_key (self, is_destination ? self->destination : self->caller.database, name)
+            || (is_destination && !s_load_foreign_schedule (self, args[1], name)))
             return false;
     }
     return true;
@@ -612,13 +650,16 @@ s_run_whole (rehearsal_t *self, bytes_t *reply)
     uint32_t before = changes->records_count;
     self->counts_changes = true;
     self->was_too_big = false;
+    buf_reset (&self->removal);
     bool has_run = s_run (self, self->last);
     self->counts_changes = false;
     if (!has_run || self->lacks_memory || rehearsal_is_exhausted (self))
         return false;
     *reply = bytes_of (self->last->reply.data, self->last->reply.size - 1);
     const char *text = (const char *) reply->data;
-    if (text[0] == '-' && changes->records_count != before) {
+    if (text[0] != '-')
+        rehearsal_flush_removal (self);
+    else if (changes->records_count != before) {
         snprintf (self->failure, sizeof self->failure, "%.*s", (int) strcspn (text + 1, "\r"), text + 1);
         self->fault = self->failure;
     }

@@ -15,11 +15,11 @@
 
 //  Adds the changes that give a key the collection that its copy has.
 static bool
-s_repeat_collection (rehearsal_t *self, grid_request_t record, int64_t ttl)
+s_repeat_collection (rehearsal_t *self, grid_request_t record, int64_t ttl, option_set_t keeps_jobs)
 {
     exec_value_t *changes = self->script->changes;
     options_t options = request_with_cause (far_expiry_keep_ttl (ttl), LOG_CAUSE_STEP);
-    options_t step = request_with_cause ((options_t) { 0 }, LOG_CAUSE_STEP);
+    options_t step = request_with_cause ((options_t) { .given = keeps_jobs }, LOG_CAUSE_STEP);
     const grid_request_t removal = { OP_DEL, record.map, record.key, true, value_nil (), &step }, expiry = {
         OP_PEXPIRE, record.map, record.key, true, value_int ((int64_t) options.time), &options
     };
@@ -36,7 +36,7 @@ s_repeat_collection (rehearsal_t *self, grid_request_t record, int64_t ttl)
     wire_add_bytes (&words, packed ? reply.value.bytes : bytes_of (NULL, 0));
     record.op = OP_UPDATE;
     record.value.bytes = buf_bytes (&words);
-    options.given &= OPT_far | OPT_cause;
+    options.given = (options.given & (OPT_far | OPT_cause)) | keeps_jobs;
     exec_value_record (changes, &removal);
     exec_value_record (changes, &record);
     if (ttl > 0)
@@ -52,7 +52,7 @@ s_repeat_collection (rehearsal_t *self, grid_request_t record, int64_t ttl)
 static void
 s_repeat_move (rehearsal_t *self, const request_t *request)
 {
-    options_t asked = { .given = OPT_withttl | OPT_far | OPT_nodes }, given;
+    options_t asked = { .given = OPT_withttl | OPT_far | OPT_nodes }, given = { 0 };
     const char *why;
     bool elsewhere = options_decode (request->options, &given, &why) && given.given & OPT_into;
     grid_request_t record = {
@@ -71,13 +71,15 @@ s_repeat_move (rehearsal_t *self, const request_t *request)
     }
     int64_t ttl = meta_decode (reply.meta, &meta) && meta.given & META_ttl ? meta.ttl : -1;
     options_t options = request_with_cause (far_expiry_keep_ttl (ttl), request->op);
+    option_set_t keeps_jobs = given.given & OPT_nx ? OPT_whole : 0;
+    options.given |= keeps_jobs;
     record.options = &named;
     if (reply.value.kind != VALUE_TREE)
         exec_value_record (changes, &(grid_request_t) { OP_PUT, record.map, record.key, true, reply.value,
                                                         options.given ? &options : NULL });
-    else if (!s_repeat_collection (self, record, ttl))
+    else if (!s_repeat_collection (self, record, ttl, keeps_jobs))
         changes->records.failed = true;
-    options_t step = request_with_cause ((options_t) { 0 }, LOG_CAUSE_STEP);
+    options_t step = request_with_cause ((options_t) { .given = keeps_jobs }, LOG_CAUSE_STEP);
     if (ttl == -1) // Those records give it the map's default TTL, which is right only for TTL_PENDING
         exec_value_record (
             changes, &(grid_request_t) { OP_PERSIST, record.map, record.key, true, value_nil (), &step });
@@ -126,6 +128,43 @@ s_repeat_expire (rehearsal_t *self, const request_t *request)
     return true;
 }
 
+static bool
+s_expires_at_once (const rehearsal_t *self, const request_t *request)
+{
+    uint64_t wall = self->script->moment.wall;
+    uint64_t now = request->op == OP_PEXPIREAT ? wall : request->op == OP_EXPIREAT ? wall / 1000 : 0;
+    return op_has_trait (request->op, TRAIT_EXPIRES) && request->value.kind == VALUE_INT
+           && request->value.integer <= (int64_t) now;
+}
+
+static option_set_t
+s_options_of (const request_t *request)
+{
+    options_t options;
+    const char *why;
+    return options_decode (request->options, &options, &why) ? options.given : 0;
+}
+
+//  A later RENAME or COPY in this run must not bring back the jobs that this record deletes at the primary.
+static void
+s_note_deleted_jobs (const rehearsal_t *self, const request_t *request)
+{
+    bool is_move = op_has_trait (request->op, TRAIT_COPIES);
+    if (!is_move && request->op != OP_DEL && request->op != OP_PUT && !s_expires_at_once (self, request))
+        return;
+    option_set_t given = s_options_of (request);
+    if (is_move ? given & OPT_nx : given & OPT_whole || (request->op == OP_PUT && given & OPT_nx))
+        return;
+    read_key_t *key = read_set_find (self->script->keys,
+                                     given & OPT_into ? self->destination : self->caller.database,
+                                     is_move ? request->value.bytes : request->key);
+    if (!key)
+        return;
+    key->has_ended_leases = true;
+    //  The steps of a RENAME or COPY update the copy of the schedule themselves.
+    key->has_deleted_schedule |= !is_move && !(given & (OPT_cause | OPT_plain));
+}
+
 //  Adds a record to the changes, or those within EXEC, whose conditions held.
 static void
 s_repeat (rehearsal_t *self, const request_t *request)
@@ -141,8 +180,10 @@ s_repeat (rehearsal_t *self, const request_t *request)
     else if (request->op != OP_EXEC)
         exec_value_repeat (self->script->changes, request);
     else if (mp_array (&reader, &parts) && mp_skip (&reader) && mp_array (&reader, &parts))
-        while (parts-- && wire_next_request (&reader, &record) == WIRE_RECORD)
+        while (parts-- && wire_next_request (&reader, &record) == WIRE_RECORD) {
+            s_note_deleted_jobs (self, &record);
             exec_value_repeat (self->script->changes, &record);
+        }
 }
 
 //  Deleting a missing key changes no copy, but has to reach the primary to revoke the key's load ticket.
@@ -150,16 +191,36 @@ s_repeat (rehearsal_t *self, const request_t *request)
 static bool
 s_deletes_missing_key (const rehearsal_t *self, const request_t *request, const reply_t *reply)
 {
-    if (reply->status != ZGRID_NOTFOUND || self->script->changes->records_count >= S_REVOCATIONS_MAX)
+    if (reply->status != ZGRID_NOTFOUND)
         return false;
-    if (op_has_trait (request->op, TRAIT_EXPIRES)) {
-        uint64_t wall = self->script->moment.wall;
-        uint64_t now = request->op == OP_PEXPIREAT ? wall : request->op == OP_EXPIREAT ? wall / 1000 : 0;
-        return request->value.kind == VALUE_INT && request->value.integer <= (int64_t) now;
-    }
-    //  Commands such as SUNIONSTORE also begin with a DEL, and would count as half done if they failed.
-    const char *command = self->last->command->name;
-    return request->op == OP_GETDEL || strcmp (command, "DEL") == 0 || strcmp (command, "UNLINK") == 0;
+    if (request->op == OP_DEL && s_options_of (request) & OPT_plain) // It ends the leases of a renamed queue
+        return true;
+    return self->script->changes->records_count < S_REVOCATIONS_MAX
+           && (request->op == OP_DEL || request->op == OP_GETDEL || s_expires_at_once (self, request));
+}
+
+void
+rehearsal_flush_removal (rehearsal_t *self)
+{
+    if (self->removal.size == 0)
+        return;
+    mp_reader_t reader = mp_of (buf_bytes (&self->removal));
+    request_t removal;
+    if (wire_next_request (&reader, &removal) == WIRE_RECORD)
+        exec_value_repeat (self->script->changes, &removal);
+    buf_reset (&self->removal);
+}
+
+//  Returns true if the record is such a DEL.
+static bool
+s_hold_removal (rehearsal_t *self, const request_t *request, const reply_t *reply)
+{
+    if (request->op != OP_DEL || reply->status != ZGRID_NOTFOUND || !(s_options_of (request) & OPT_cause))
+        return false;
+    rehearsal_flush_removal (self);
+    buf_add (&self->removal, request->raw.data, request->raw.size);
+    self->script->changes->records.failed |= self->removal.failed;
+    return true;
 }
 
 static void
@@ -211,6 +272,10 @@ rehearsal_note (rehearsal_t *self, bytes_t body)
         if (!info->writes || info->routing != ROUTING_KEY
             || (reply.status != ZGRID_OK && !s_deletes_missing_key (self, &request, &reply)))
             continue;
+        s_note_deleted_jobs (self, &request);
+        if (s_hold_removal (self, &request, &reply))
+            continue;
+        rehearsal_flush_removal (self);
         if (request.op != OP_UPDATE)
             s_repeat (self, &request);
         else if (reply.version)

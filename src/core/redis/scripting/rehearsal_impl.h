@@ -33,6 +33,7 @@ struct rehearsal {
     const char *fault; // See rehearsal_fault
     buf_t plain;       // A reply of the rehearsal itself
     buf_t moved;       // What RENAME or COPY has stored, or a page of a listing
+    buf_t removal;     // See rehearsal_flush_removal
     buf_t map;
     commit_size_t *commit_size;
     bool counts_changes;          // The storage is executing a command, and not copying a key
@@ -79,5 +80,11 @@ rehearsal_execute_one (rehearsal_t *self, const grid_request_t *record, buf_t *r
 //  Notes the records that have changed something. Returns false if one cannot be part of a transaction.
 bool
 rehearsal_note (rehearsal_t *self, bytes_t body);
+
+//  Commands such as SUNIONSTORE begin with a DEL. Even if its key is missing, a queue with that name may have
+//  jobs to delete. It is held back, so that a command that fails does not count as half done. This adds it to
+//  the changes.
+void
+rehearsal_flush_removal (rehearsal_t *self);
 
 #endif

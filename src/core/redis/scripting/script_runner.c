@@ -213,8 +213,9 @@ s_run_job (script_runner_t *self, script_job_t *job)
     buf_reset (&job->missing);
     buf_reset (&job->error);
     for (uint32_t at = 0; at < job->sandbox.keys->count; at++) {
-        job->sandbox.keys->keys[at].used = false;
-        job->sandbox.keys->keys[at].access = KEY_NOT_ACCESSED;
+        read_key_t *key = &job->sandbox.keys->keys[at];
+        key->used = key->has_copied_leases = key->has_ended_leases = key->has_deleted_schedule = false;
+        key->access = KEY_NOT_ACCESSED;
     }
     job->end = SCRIPT_ENDED;
     job->status = ZGRID_OK;

@@ -816,6 +816,9 @@ s_add_conditions (optimistic_t *self)
         database = key->database;
         exec_value_condition (changes, buf_bytes (&map), buf_bytes (&key->name),
                               key->watched ? key->watched_version : key->version);
+        uint64_t leases = read_key_lease_condition (key);
+        if (leases)
+            exec_value_condition (changes, buf_bytes (&map), buf_bytes (&key->name), leases);
     }
     buf_clear (&map);
     bool needs_commit = changes->records_count || changes->conditions_count > 1;

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "data/tree/pages.h"
+#include "storage/queues/leased_jobs.h"
 
 #define S_TINY_VALUE 128
 #define S_FREED_AT_ONCE 16384
@@ -262,6 +263,16 @@ s_store_leased (read_key_t *key, mp_reader_t *nodes)
     if (key->leased)
         s_copy_exactly (key->leased, jobs);
     return key->known = key->leased && !key->leased->failed;
+}
+
+uint64_t
+read_key_lease_condition (const read_key_t *key)
+{
+    if (!key->has_copied_leases || !key->leased || key->leased->size == 0)
+        return 0;
+    mp_reader_t push = mp_of (buf_bytes (key->leased));
+    uint32_t words;
+    return mp_array (&push, &words) ? LEASED_JOBS_CONDITION | (words - 1) : 0;
 }
 
 bool

@@ -37,6 +37,8 @@ typedef struct {
     bool contended; // It has changed between two reads
     bool reserved;  // The command's reservation covers it
     bool has_new_version; // It was found or has changed since the time was chosen (sandbox_time.h)
+    //  What the last run has done to the jobs of this queue.
+    bool has_copied_leases, has_ended_leases, has_deleted_schedule;
 } read_key_t;
 
 //  What a command has computed from the keys so far, while it waits for more of their nodes.
@@ -119,6 +121,11 @@ read_key_store (read_key_t *key, bytes_t value, uint64_t version, uint64_t expir
 //  while more nodes have to be fetched.
 bool
 read_key_store_nodes (read_key_t *key, bytes_t result, uint64_t version, uint64_t expires_at);
+
+//  Returns the version for a condition on the leases that a run has copied (leased_jobs.h), or 0 if there are
+//  none.
+uint64_t
+read_key_lease_condition (const read_key_t *key);
 
 //  Returns the milliseconds that a key has left at this Unix time, at least 1, or -1 if it never expires.
 static inline int64_t

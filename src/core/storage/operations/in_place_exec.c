@@ -1,6 +1,7 @@
 //  in_place_exec: executes an EXEC whose keys are in several partitions of a standalone node, as one run.
 //  SPDX-License-Identifier: MPL-2.0
 #include "protocol/op_options.h"
+#include "storage/queues/leased_jobs.h"
 #include "in_place_impl.h"
 
 #define S_BYTES_MAX (4U << 20) // Larger replies would hold up several actors at once
@@ -19,6 +20,8 @@ in_place_has_version (in_place_t *self, bytes_t key, uint64_t version)
     reply_t found;
     if (!in_place_operation (self, OP_EXISTS, key, &nil, NULL, &found))
         return false;
+    if (leased_jobs_is_condition (version))
+        return leased_jobs_condition (in_place_enter (self, key)) == version;
     if (!found.version && version & MISSING_KEYS_TAG) {
         const op_context_t *call = in_place_enter (self, key); // It is still at the key's place
         found.version = missing_keys_version (&call->storage->missing_keys, call_missing_id (call),

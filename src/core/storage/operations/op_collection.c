@@ -385,8 +385,9 @@ call_export_collection (op_context_t *call, const meta_t *meta)
     op.omits_elements = op.pages->source.is_rehearsal = true;
     s_trace_wanted (call, &op);
     buf_reset (tree);
-    leased_jobs_t leased = head_is_queue (head) ? leased_jobs_find (call, call->request)
-                                                : (leased_jobs_t) { 0 };
+    leased_jobs_t leased = head_is_queue (head) && hidden_jobs_can_move (call)
+                               ? leased_jobs_find (call, call->request)
+                               : (leased_jobs_t) { 0 };
     wire_add_array (tree, 1 + 2 * (trace.count + (leased.count > 0)));
     wire_add_bytes (tree, head);
     leased_jobs_export (&leased, trace.page_bytes, tree);

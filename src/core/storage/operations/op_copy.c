@@ -145,26 +145,41 @@ s_move_schedule (op_context_t *call, request_t source, request_t renamed)
     return good;
 }
 
+//  With the option nx, the destination keeps its leased and delayed jobs.
+static bool
+s_discard_replaced (op_context_t *call, const request_t *source, const request_t *renamed)
+{
+    if (call->options.given & OPT_nx)
+        return true;
+    bool is_own_schedule = bytes_equal (queue_key_of_schedule (source->key), renamed->key)
+                           && bytes_equal (source->map, renamed->map);
+    return is_own_schedule ? leased_jobs_discard (call, renamed) : hidden_jobs_discard (call, renamed);
+}
+
+//  The destination then counts as taken, because its delayed jobs would be overwritten.
+static bool
+s_schedules_collide (op_context_t *call, const request_t *source, const request_t *renamed)
+{
+    return (call->options.given & (OPT_nx | OPT_whole)) == OPT_nx && entry_is_queue (call->place.entry)
+           && hidden_jobs_has_schedule (call, source) && hidden_jobs_has_schedule (call, renamed);
+}
+
 //  Within EXEC, a failure is not rolled back, so nothing leaves the source before it is at the destination.
 static bool
 s_move (op_context_t *call, const request_t *source, const request_t *renamed, bool packs,
         uint64_t *version_p)
 {
     call_turn_to (call, source);
-    bool is_queue = entry_is_queue (call->place.entry);
-    bool moves_jobs = is_queue && !(call->options.given & OPT_whole);
+    bool moves_jobs = entry_is_queue (call->place.entry) && !(call->options.given & OPT_whole);
     bool has_schedule = moves_jobs && hidden_jobs_has_schedule (call, source);
     request_t schedule;
     if (has_schedule && !job_schedule_request (call, renamed, &schedule))
         return false;
-    bool is_own_schedule = bytes_equal (queue_key_of_schedule (source->key), renamed->key)
-                           && bytes_equal (source->map, renamed->map);
-    return s_copy (call, source, renamed, packs, version_p)
-           && (is_own_schedule ? leased_jobs_discard (call, renamed) : hidden_jobs_discard (call, renamed))
+    return s_copy (call, source, renamed, packs, version_p) && s_discard_replaced (call, source, renamed)
            && (!moves_jobs || leased_jobs_copy (call, source, renamed))
            && (!has_schedule || s_move_schedule (call, *source, *renamed))
            && s_remove_source (call, source, packs)
-           && (!is_queue || source->op == OP_COPY || leased_jobs_discard (call, source));
+           && (!moves_jobs || source->op == OP_COPY || leased_jobs_discard (call, source));
 }
 
 void
@@ -186,6 +201,11 @@ op_copy (op_context_t *call)
     bool same = bytes_equal (source.map, renamed.map) && bytes_equal (source.key, renamed.key);
     bool within = call->grouped; // EXEC has reserved the space
     bool packs = !same && s_needs_packing (call, &renamed);
+    if (!same && s_schedules_collide (call, &source, &renamed)) {
+        call->saw = call->partition->sequence;
+        call_answer (call, ZGRID_EXISTS, value_nil (), 0);
+        return;
+    }
     if (packs && call->options.given & OPT_nodes && !s_is_small (call) && !leased_jobs_may_exist (call)) {
         call_refuse (call, ZGRID_TOOBIG, "the collection has to be copied in pieces");
         return;

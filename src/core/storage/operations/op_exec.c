@@ -13,6 +13,7 @@
 #include "storage/limits/storage_maps.h"
 #include "storage/commit/replicated_log.h"
 #include "storage/queues/exec_jobs.h"
+#include "storage/queues/leased_jobs.h"
 #include "storage/gate/gate.h"
 #include "storage/gate/mirrored_maps.h"
 #include "monitoring/statistics/stats.h"
@@ -383,7 +384,10 @@ s_holds (s_exec_t *self)
         call->saw = saw > call->saw ? saw : call->saw;
         if (at >= self->conditions)
             continue;
-        if (!version && (item->version & MISSING_KEYS_TAG))
+        if (leased_jobs_is_condition (item->version)) {
+            version = leased_jobs_condition (call);
+            call->saw = call->partition->sequence;
+        } else if (!version && (item->version & MISSING_KEYS_TAG))
             version = missing_keys_version (&call->storage->missing_keys, call_missing_id (call),
                                             call->partition->removed);
         if (version != item->version)

@@ -11,6 +11,13 @@
 #include "queue_tracker.h"
 #include "queues_impl.h"
 
+bool
+hidden_jobs_can_move (const op_context_t *call)
+{
+    const view_t *view = call->storage->cluster.view;
+    return !view || view->level >= FEATURE_QUEUE_MOVES;
+}
+
 uint64_t
 hidden_jobs_deadline (const op_context_t *call)
 {
@@ -78,11 +85,15 @@ hidden_jobs_discard (op_context_t *call, const request_t *queue)
 //  ------------------------------------------------------------------------------------------------
 //  Writes to the queue's key
 
-//  A gateway ends a RENAME across slots with this DEL. It has moved the schedule itself.
+//  True for a gateway's records that must not affect the jobs: those of commands that never overwrite, and
+//  the DEL that ends a RENAME across slots. A gateway without FEATURE_QUEUE_MOVES does not mark the former.
 static bool
-s_ends_rename (const op_context_t *call)
+s_keeps_jobs (const op_context_t *call)
 {
-    return call->options.given & OPT_cause && call->options.cause == OP_RENAME && call->request->op == OP_DEL;
+    bool has_cause = call->options.given & OPT_cause, is_del = call->request->op == OP_DEL;
+    if (call->options.given & OPT_whole || (is_del && has_cause && call->options.cause == OP_RENAME))
+        return true;
+    return !call->place.entry && call->grouped && (has_cause || !is_del) && !hidden_jobs_can_move (call);
 }
 
 //  A queue has no entry while all its jobs are leased or delayed.
@@ -93,8 +104,6 @@ s_may_affect_jobs (const op_context_t *call)
     option_set_t given = call->options.given;
     switch (call->request->op) {
         case OP_DEL:
-            if (s_ends_rename (call))
-                return given & OPT_whole && entry_is_queue (entry);
             return entry || !(given & (OPT_ifversion | OPT_ifeq));
         case OP_PUT:
             return entry ? entry_is_list (entry) : !(given & (OPT_nx | OPT_ifversion | OPT_ifeq));
@@ -111,7 +120,8 @@ bool
 hidden_jobs_are_affected (op_context_t *call)
 {
     const queue_tracker_t *tracker = call->storage->queues->tracker;
-    if ((tracker && !tracker->has_seen_leases && !tracker->has_seen_schedules) || !s_may_affect_jobs (call))
+    if ((tracker && !tracker->has_seen_leases && !tracker->has_seen_schedules) || !s_may_affect_jobs (call)
+        || s_keeps_jobs (call))
         return false;
     if (hidden_jobs_has_schedule (call, call->request))
         return true;
@@ -135,8 +145,6 @@ static bool
 s_apply_outcome (op_context_t *call, const request_t *queue)
 {
     call_turn_to (call, queue);
-    if (s_ends_rename (call))
-        return leased_jobs_discard (call, queue);
     if (entry_is_list (call->place.entry)) {
         const uint64_t deadline = hidden_jobs_deadline (call);
         return s_change_schedule (call, queue, &deadline)

@@ -22,6 +22,10 @@ hidden_jobs_discard (op_context_t *call, const request_t *queue);
 bool
 hidden_jobs_has_schedule (op_context_t *call, const request_t *queue);
 
+//  False while some members may not know FEATURE_QUEUE_MOVES.
+bool
+hidden_jobs_can_move (const op_context_t *call);
+
 //  The deadline that jobs get from the list at the call's place, or 0.
 uint64_t
 hidden_jobs_deadline (const op_context_t *call);

@@ -127,6 +127,15 @@ leased_jobs_clear (leased_jobs_t *self)
     buf_clear (&self->jobs);
 }
 
+uint64_t
+leased_jobs_condition (op_context_t *call)
+{
+    leased_jobs_t leased = leased_jobs_find (call, call->request);
+    uint64_t version = leased.jobs.failed ? 0 : LEASED_JOBS_CONDITION | leased.count;
+    leased_jobs_clear (&leased);
+    return version;
+}
+
 void
 leased_jobs_export (const leased_jobs_t *self, uint64_t limit, buf_t *out)
 {

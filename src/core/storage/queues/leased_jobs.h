@@ -28,6 +28,21 @@ leased_jobs_get (const leased_jobs_t *self, uint32_t index);
 void
 leased_jobs_clear (leased_jobs_t *self);
 
+//  A condition of EXEC with these bits in its version requires the number of leased jobs in its other bits.
+//  The end of a lease may leave the version of its queue unchanged, but every TAKE changes that. So the
+//  version and this number together identify the leases.
+static constexpr uint64_t LEASED_JOBS_CONDITION = UINT64_MAX << 32;
+
+static inline bool
+leased_jobs_is_condition (uint64_t version)
+{
+    return (version & LEASED_JOBS_CONDITION) == LEASED_JOBS_CONDITION;
+}
+
+//  Returns the version that such a condition needs for the key at the call's place, or 0 if out of memory.
+uint64_t
+leased_jobs_condition (op_context_t *call);
+
 //  If there are jobs, appends the number 0 and a string, as if they were a node of their queue. The string is
 //  the value of an UPDATE that puts them at the front of a list, or empty if that exceeds `limit` bytes.
 void
