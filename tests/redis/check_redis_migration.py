@@ -203,6 +203,9 @@ def reads_append_only_files(target):
         for path in folder, base, manifest:
             check(run(path).ends(0).lines[-1]["verified"] == 3, "the keys of " + path)
         run(shutil.copy(base, os.path.join(redis.folder, "renamed.rdb"))).ends(2, "MALFORMED", "only one part")
+        later = shutil.copy(increment, os.path.join(folder, "appendonly.aof.99.incr.aof"))
+        run(folder).ends(2, "MALFORMED", "does not list")
+        os.remove(later)
         os.truncate(increment, os.path.getsize(increment) - 3)
         run(base).ends(5, "WRONGTYPE", "cannot load")
         os.remove(increment)

@@ -191,14 +191,15 @@ def names_what_it_omits(server):
 
 def reads_without_using(server):
     server.tool("map", "set", "default", "idle", "1h")
-    server.redis(b"SET text value", b"HSET hash field value")
+    server.redis(b"SET text value", b"HSET hash field value", b"RPUSH list job")
     time.sleep(1.5)
+    server.tool("queue", "length", "list")
     server.tool("dump")
     server.tool("scan", "--values")
     server.tool("--map", "imported", "import", url_of(server, "/0"))
     server.redis(b"OBJECT ENCODING text", b"MEMORY USAGE text", b"MEMORY USAGE hash", b"CLIENT NO-TOUCH ON")
     server.redis(*[b"GET text", b"MGET text text", b"HGETALL hash"] * 20, b"CLIENT NO-TOUCH OFF")
-    for key in b"text", b"hash":
+    for key in b"text", b"hash", b"list":
         check(server.peer.ask("IDLE", "default", key).value >= 1000, "%r has been used" % key)
 
 

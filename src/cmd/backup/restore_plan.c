@@ -540,7 +540,7 @@ restore_check (tool_t *tool, restore_plan_t *plan)
     s_capacity_t capacity = s_capacity (tool, plan->cluster);
     plan->value_max = capacity.value_max;
     capacity.evicts = capacity.evicts || evicts;
-    plan->evictions = (evictions_t) { capacity.evicts, !capacity.unanswered, capacity.evicted, 0 };
+    plan->evictions = (evictions_t) { capacity.evicts, !capacity.unanswered, capacity.evicted, .count = 0 };
     return s_check_room (tool, plan, &contents, capacity) ? EXIT_DONE : EXIT_REFUSED;
 }
 

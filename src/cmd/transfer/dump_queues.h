@@ -24,8 +24,8 @@ dump_queues_accepts (const copy_entry_t *page);
 [[nodiscard]] bool
 dump_queues_add (dump_queues_t *self, bytes_t key);
 
-//  Passes the noted keys to `visit`, as copy_read_collections does. It first looks for queues that a scan has
-//  missed because their jobs were moving to or from the schedule.
+//  Passes the noted keys to `visit`, as copy_read_collections does. It first scans for queues once more,
+//  because before level 8 a scan misses those whose jobs are moving.
 [[nodiscard]] bool
 dump_queues_read (dump_queues_t *self, copy_entry_fn *visit, void *arg, copy_error_t *error);
 

@@ -35,7 +35,8 @@ evictions_begin (const tool_t *tool)
     int status;
     json_auto_t *cluster = s_may_monitor (tool) ? cluster_fetch_current (tool->client, tool->map, &status)
                                                 : nullptr;
-    evictions_t self = { .are_possible = cluster && s_may_evict (tool, cluster) };
+    evictions_t self = { .are_possible = cluster && s_may_evict (tool, cluster),
+                         .lacks_statistics = !cluster };
     self.is_known = self.are_possible && map_count_evictions (tool, cluster, tool->map, &self.before);
     return self;
 }
@@ -50,6 +51,15 @@ evictions_end (evictions_t *self, const tool_t *tool)
     self->is_known = cluster && map_count_evictions (tool, cluster, tool->map, &after)
                      && after >= self->before;
     self->count = self->is_known ? after - self->before : 0;
+}
+
+void
+evictions_estimate (evictions_t *self, const tool_t *tool, uint64_t stored)
+{
+    uint64_t size;
+    if (self->lacks_statistics && stored && zgrid_client_size (tool->client, tool->map, &size) == ZGRID_OK
+        && size < stored)
+        self->count = stored - size;
 }
 
 bool

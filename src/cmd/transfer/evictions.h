@@ -11,6 +11,7 @@ typedef struct {
     bool are_possible; // False too if the user may not read the settings
     bool is_known;     // Every member has answered
     uint64_t before, count;
+    bool lacks_statistics; // The user may not read them
 } evictions_t;
 
 //  Call these before the first write to the tool's map, and after the last.
@@ -18,6 +19,11 @@ evictions_t
 evictions_begin (const tool_t *tool);
 void
 evictions_end (evictions_t *self, const tool_t *tool);
+
+//  Without statistics, entries count as evicted if the map has fewer than `stored`. Call it after
+//  evictions_end.
+void
+evictions_estimate (evictions_t *self, const tool_t *tool, uint64_t stored);
 
 //  Reports the outcome. Returns false if entries may have been evicted, unless that is allowed.
 [[nodiscard]] bool

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -45,6 +46,7 @@ typedef struct {
     hash_table_t key_hashes;          // Of the keys seen so far
     hash_link_t *key_links;           // The items of that table, with room for TRACKED_KEYS
     uint64_t duplicates, first_duplicate;
+    uint64_t lasting; // The loaded entries that have no TTL
     int first_status; // Of the first refused record
     bool stopped;     // No server answers: stop
     progress_t progress;
@@ -95,6 +97,7 @@ s_on_outcome (void *arg, const copy_entry_t *entry, const target_outcome_t *outc
         self->loaded++;
     else
         s_refuse (self, entry->line, outcome->status, outcome->detail);
+    self->lasting += outcome->status == ZGRID_OK && !entry->expires_at;
     self->outcomes++;
     self->unanswered += tool_exit_code (outcome->status) == EXIT_UNREACHABLE;
     return true;
@@ -577,8 +580,10 @@ s_load (load_t *self)
     if (self->stopped)
         tool_complain (self->tool, "%s: stopped after line %" PRIu64 " because no server is responding",
                        self->file, self->lines.number);
-    else
+    else {
         evictions_end (&evictions, self->tool);
+        evictions_estimate (&evictions, self->tool, self->lasting - MIN (self->lasting, self->duplicates));
+    }
     bool has_all = self->stopped || evictions_report (&evictions, self->tool, s_options.allow_eviction);
     return s_sum_up (self, broken || !has_all || (self->duplicates && !s_options.allow_duplicates));
 }

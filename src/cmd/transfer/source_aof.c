@@ -95,6 +95,43 @@ s_add_parts (const s_search_t *self, bytes_t manifest, const char *wanted_type, 
     return true;
 }
 
+static DIR *
+s_open_directory (const s_search_t *self)
+{
+    buf_t path = BUF_INIT;
+    text_printf (&path, "%.*s.%c", (int) self->directory.size, (const char *) self->directory.data, 0);
+    DIR *directory = path.failed ? nullptr : opendir ((const char *) path.data);
+    buf_clear (&path);
+    return directory;
+}
+
+//  Redis keeps obsolete increments for a while, but an increment after the last listed one means that the
+//  manifest is older than the other files. A crash can leave an empty one.
+static bool
+s_check_no_later_increment (const s_search_t *self, const char *manifest)
+{
+    const char *slash = strrchr (manifest, '/'), *name = slash ? slash + 1 : manifest;
+    const char *end = (const char *) self->parts->data + self->parts->size - 1, *last = end;
+    while (last > (const char *) self->parts->data && last[-1] && last[-1] != '/')
+        last--;
+    size_t stem = strlen (name) - strlen ("manifest");
+    DIR *directory = s_open_directory (self);
+    bool good = true;
+    for (const struct dirent *entry; good && directory && (entry = readdir (directory));) {
+        const char *file = entry->d_name;
+        struct stat status;
+        if (strncmp (file, name, stem) == 0 && s_ends_with (file, ".incr.aof")
+            && (!s_ends_with (last, ".incr.aof") || strverscmp (file, last) > 0)
+            && fstatat (dirfd (directory), file, &status, 0) == 0 && status.st_size > 0)
+            good = copy_fail (self->error, ZGRID_MALFORMED,
+                              "%.700s does not list %s, so writes would be missing; copy the directory again",
+                              manifest, file);
+    }
+    if (directory)
+        closedir (directory);
+    return good;
+}
+
 //  Adds nothing if the manifest does not list the given part.
 static bool
 s_read_manifest (const s_search_t *self, const char *path)
@@ -114,7 +151,7 @@ s_read_manifest (const s_search_t *self, const char *path)
     if (!has_part)
         self->parts->size = before;
     buf_clear (&text);
-    return good;
+    return good && (!has_part || self->parts->failed || s_check_no_later_increment (self, path));
 }
 
 static bool
@@ -122,8 +159,7 @@ s_search_directory (const s_search_t *self)
 {
     buf_t path = BUF_INIT;
     unsigned found = 0;
-    text_printf (&path, "%.*s.%c", (int) self->directory.size, (const char *) self->directory.data, 0);
-    DIR *directory = path.failed ? nullptr : opendir ((const char *) path.data);
+    DIR *directory = s_open_directory (self);
     bool good = directory
                 || copy_fail (self->error, ZGRID_MALFORMED, "cannot look for the manifest of %.1000s: %s",
                               self->path, strerror (errno));

@@ -226,6 +226,7 @@ static int
 s_length (const tool_t *self)
 {
     uint64_t length = 0;
+    zgrid_client_skip_kept (self->client, true); // The read then does not count as a use
     int status = zgrid_queue_length (self->client, self->map, s_key (self), &length);
     return tool_finish_integer (self, status, "length", (int64_t) length);
 }

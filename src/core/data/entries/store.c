@@ -636,6 +636,7 @@ s_put_back (store_t *self, const lookup_t *place, entry_t *old)
     } else {
         index_restore (&self->index, place->hash, old, code);
         s_tally_entries (self, 1);
+        s_note_head (self, &(lookup_t) { .hash = place->hash, .entry = old }, true);
     }
     s_account (self, old, true);
 }

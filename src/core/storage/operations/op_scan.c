@@ -10,6 +10,7 @@
 #include "storage/maps/kept_count.h"
 #include "storage/requests/lapse_log.h"
 #include "storage/companions/job_lease.h"
+#include "storage/queues/queue_tracker.h"
 #include "protocol/queue_keys.h"
 #include "scan_page.h"
 #include "monitoring/statistics/stats.h"
@@ -110,13 +111,10 @@ typedef struct {
 } s_search_t;
 
 static void
-s_collect_hidden (void *arg, slot_t *slot, entry_t *lease)
+s_collect_hidden (void *arg, bytes_t queue)
 {
     const s_search_t *search = arg;
-    bytes_t queue, key, value;
-    (void) slot;
-    if (!s_read_lease (search->share, lease, &queue, &value))
-        return;
+    bytes_t key, value;
     uint64_t hash = hash_key (&search->share->call->storage->secret, queue);
     const scan_hidden_t hidden = { index_position (hash), queue };
     if (hidden.position < search->position)
@@ -127,16 +125,27 @@ s_collect_hidden (void *arg, slot_t *slot, entry_t *lease)
 }
 
 static void
+s_collect_leased (void *arg, slot_t *slot, entry_t *lease)
+{
+    const s_search_t *search = arg;
+    bytes_t queue, value;
+    (void) slot;
+    if (s_read_lease (search->share, lease, &queue, &value))
+        s_collect_hidden (arg, queue);
+}
+
+static void
 s_find_hidden (void *arg, uint64_t position, buf_t *hidden)
 {
     s_share_t *share = arg;
     storage_t *self = share->call->storage;
     bytes_t map = share->call->request->map;
     store_t *leases = companion_store (self, share->partition, map);
+    s_search_t search = { share, map_find_store (self, share->partition, map), position, hidden };
     if (leases && leases->expiring)
-        store_each_expiring (
-            leases, s_collect_hidden,
-            &(s_search_t) { share, map_find_store (self, share->partition, map), position, hidden });
+        store_each_expiring (leases, s_collect_leased, &search);
+    if (search.store)
+        queue_tracker_each_scheduled (search.store, s_collect_hidden, &search);
 }
 
 static void

@@ -33,7 +33,7 @@ unsigned
     scan_page_begin (scan_page_t *self, const options_t *options, scan_regex_t *regex, buf_t *out, char *text,
                      const char **why);
 
-//  A key that has no entry, because all its elements are leased.
+//  A key that has no entry, because all its elements are leased or delayed.
 typedef struct {
     uint64_t position; // Where its entry would be
     bytes_t key;

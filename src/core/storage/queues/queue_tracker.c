@@ -27,6 +27,13 @@ typedef struct {
     uint64_t jobs;
 } s_lease_count_t;
 
+//  The same in the store of the map itself, for a queue that has a schedule.
+typedef struct {
+    hash_link_t link;
+    size_t size;
+    uint8_t key[]; // Of the queue
+} s_scheduled_t;
+
 //  ------------------------------------------------------------------------------------------------
 //  The tracked queues
 
@@ -154,6 +161,31 @@ s_note_list (storage_t *storage, const s_name_t *name, bool is_native, uint64_t 
 }
 
 static void
+s_note_schedule (storage_t *storage, store_t *store, bytes_t queue, bool exists)
+{
+    storage->queues->tracker->has_seen_schedules = true;
+    uint64_t hash = hash_key (&storage->secret, queue);
+    s_scheduled_t *item = (s_scheduled_t *) hash_table_find (&store->counters, hash);
+    if (item && !exists) {
+        hash_table_remove (&store->counters, &item->link);
+        mem_free (item);
+    } else if (!item && exists && hash_table_reserve (&store->counters)
+               && (item = mem_alloc (sizeof *item + queue.size))) {
+        *item = (s_scheduled_t) { .link.hash = hash, .size = queue.size };
+        memcpy (item->key, queue.data, queue.size);
+        hash_table_add (&store->counters, &item->link);
+    }
+}
+
+void
+queue_tracker_each_scheduled (const store_t *store, void (*visit) (void *arg, bytes_t queue), void *arg)
+{
+    size_t place = 0;
+    for (hash_link_t *link = nullptr; (link = hash_table_each (&store->counters, &place, link));)
+        visit (arg, bytes_of (((s_scheduled_t *) link)->key, ((s_scheduled_t *) link)->size));
+}
+
+static void
 s_note_head (void *arg, store_t *store, uint64_t hash, const entry_t *entry, bool exists)
 {
     storage_t *storage = arg;
@@ -166,7 +198,7 @@ s_note_head (void *arg, store_t *store, uint64_t hash, const entry_t *entry, boo
         return;
     s_name_t name = { map_name (map), key, hash ^ hash_mix (map->hash), store->partition };
     if (type == COLLECTION_LIST && queue_key_of_schedule (key).size < key.size)
-        storage->queues->tracker->has_seen_schedules = true;
+        s_note_schedule (storage, store, queue_key_of_schedule (key), exists);
     if (type == COLLECTION_LIST)
         s_note_list (storage, &name, head_is_queue (head), exists ? collection_count (head) : 0);
     else if (!s_find (storage->queues->tracker, &name))

@@ -61,6 +61,9 @@ queue_tracker_leased (struct storage *storage, const tracked_queue_t *queue);
 //  False if the companion holds no lease for the queue with this hash.
 bool
 queue_tracker_may_have_leases (const struct storage *storage, const store_t *companion, uint64_t hash);
+//  Visits the queues that have delayed jobs in a map's store, and possibly some that no longer have any.
+void
+queue_tracker_each_scheduled (const store_t *store, void (*visit) (void *arg, bytes_t queue), void *arg);
 void
 queue_tracker_forget (queue_tracker_t *self, tracked_queue_t *queue);
 

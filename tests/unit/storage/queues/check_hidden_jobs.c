@@ -159,6 +159,18 @@ TEST (a_job_whose_key_was_taken_becomes_a_dead_letter)
     RIG_EXPECT (&s_rig, "[leased ready]", "LRANGE {q}.dead 0 -1");
 }
 
+//  An export would otherwise miss a queue whose only job leaves the schedule before the scan gets there.
+TEST (a_scan_finds_a_queue_with_only_delayed_jobs_under_its_own_name)
+{
+    s_push ("waiting", "job", "queue delay=2000");
+    static const char found[] = "[waiting]";
+    const char *options = "type=withleased match=waiting";
+    ck_assert_str_eq (answer_text (rig_do (&s_rig, OP_SCAN, nullptr, nullptr, options)), found);
+    s_pass (S_LATER_MS);
+    ck_assert_str_eq (s_drain ("waiting"), "j");
+    ck_assert_str_eq (answer_text (rig_do (&s_rig, OP_SCAN, nullptr, nullptr, options)), "[]");
+}
+
 TEST (a_snapshot_lists_the_leased_jobs_in_order)
 {
     s_take ("q");
