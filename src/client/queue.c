@@ -126,7 +126,8 @@ zgrid_push_delayed (zgrid_client_t *client, const char *map, zgrid_bytes_t key, 
 int
 zgrid_queue_length (zgrid_client_t *client, const char *map, zgrid_bytes_t key, uint64_t *length)
 {
-    return s_run_command (client, map, request_bytes (key), NULL, 0, (options_t) { .given = 0 }, length);
+    options_t options = { .given = client->skips_kept ? OPT_peek : 0 };
+    return s_run_command (client, map, request_bytes (key), NULL, 0, options, length);
 }
 
 bool

@@ -39,6 +39,7 @@ zgrid_SOURCES = \
     src/cmd/transfer/mirror/metrics_server.c src/cmd/transfer/mirror/mirror.c src/cmd/transfer/mirror/mirror_finish.c \
     src/cmd/transfer/mirror/mirror_jobs.c src/cmd/transfer/mirror/mirror_leases.c src/cmd/transfer/mirror/mirror_map.c \
     src/cmd/transfer/mirror/mirror_apply.c src/cmd/transfer/mirror/mirror_commit.c src/cmd/transfer/mirror/mirror_locks.c \
+    src/cmd/transfer/mirror/mirror_group.c \
     src/cmd/transfer/mirror/mirror_flaws.c src/cmd/transfer/mirror/mirror_session.c src/cmd/transfer/mirror/mirror_state.c \
     src/cmd/zgrid/complete.c src/cmd/zgrid/demo.c src/cmd/zgrid/zgrid.c \
     src/cmd/zgrid/command_line/commands.c src/cmd/zgrid/command_line/context.c src/cmd/zgrid/command_line/help.c \

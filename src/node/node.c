@@ -101,6 +101,7 @@ s_make_storage (zgrid_node_t *self, uint32_t index, const uint8_t *seed)
                                    .sampling = (uint32_t) settings_uint (settings, SETTING_stats_sampling),
                                    .slow = settings_uint (settings, SETTING_stats_slow) * 1000 };
     config.op_stats = op_stats.sampling ? &op_stats : NULL;
+    config.tracks_queues = true;
     memcpy (config.seed, seed, sizeof config.seed);
     config.history_bytes = settings_uint (settings, SETTING_memory_history) / self->actors;
     config.budgets = self->budgets;

@@ -181,10 +181,11 @@ s_number (options_t *options, size_t index)
 static bytes_t *
 s_bytes (options_t *options, option_set_t bit)
 {
-    assert (bit & (OPT_match | OPT_regex | OPT_read | OPT_into));
+    assert (bit & (OPT_match | OPT_regex | OPT_read | OPT_type | OPT_into));
     return bit == OPT_match   ? &options->match
            : bit == OPT_regex ? &options->regex
            : bit == OPT_read  ? &options->read
+           : bit == OPT_type  ? &options->type
                               : &options->into;
 }
 

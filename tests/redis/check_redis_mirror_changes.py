@@ -178,7 +178,7 @@ def switches_over(source, target):
             check(drain(old) == ["a2", "a4"], "the source's jobs")
             lease_some(old, "b")
             wait("an audit finds that the queue is back", lambda: not has_lost_keys(target), 60)
-            wait("the jobs arrive", lambda: len(new) == 2 and len(target.tool("--map", "zgrid.mirror", "dump").lines) == 11, 60)
+            wait("the jobs arrive", lambda: len(new) == 2 and len(target.tool("--map", "zgrid.mirror", "dump").lines) == 14, 60)
             check(target.tool("promote", "work").lines[-1]["returned_jobs"] == 5, "the jobs that promote returns")
             mirror.ends(0)
         check(drain(new) == ["early", "a1", "a3", "b1", "b3", "b2", "b4"], "the jobs after promote")

@@ -5,9 +5,11 @@ the mirror ends.
 SPDX-License-Identifier: MPL-2.0
 """
 import contextlib
+import itertools
 import random
 import tempfile
 import threading
+import time
 
 import servers
 from imports import Tool
@@ -20,6 +22,12 @@ ACCOUNTS = [b"account:%d" % number for number in range(12)]
 
 def promote(target, *words):
     return Tool("-s", target.endpoint, "--key", target.admin, "promote", *words)
+
+
+def state_keys(target):
+    with zgrid.connect(target.url) as grid:
+        return [key if isinstance(key, bytes) else key.encode(errors="surrogateescape")
+                for key in grid.map("zgrid.mirror", codec="bytes").keys()]
 
 
 def is_following(mirror):
@@ -70,7 +78,9 @@ def rejects_other_writers(source, target):
         grid.request("TRYLOCK", "default", b"limit", ex=1)
     check(target.entries() == source.entries(), "the target has changed")
     Tool("-s", target.endpoint, "--key", target.key, "destroy", "--yes").ends(5, "DENIED", "administer")
+    check(not [key for key in state_keys(target) if b"gone" in key], "a rejected destroy counts as a loss")
     target.tool("destroy", "--yes")
+    promote(target).ends(1, "MISMATCH", "`zgrid destroy` has deleted")
     target.tool("--map", "zgrid.mirror", "del", "default")
     promote(target).ends(1, "MISMATCH", "--accept-data-loss")
     Mirror(source, target, "default", "--finish").ends(0)
@@ -131,8 +141,67 @@ def keeps_transactions_whole(source, target):
             for _ in range(2):
                 with Mirror(source, target, *bank.maps) as mirror:
                     follow(mirror, bank, grid)
+        target.tool("map", "set", bank.cash, "max_entries", "2", "policy", "lru", "--yes")
+        promote(target, *bank.maps).ends(1, "MISMATCH", "would evict keys")
+        target.tool("map", "set", bank.cash, "max_entries", "0")
+        promote(target, bank.cash, bank.log).ends(1, "MISMATCH", "together with map " + bank.loans)
         promote(target, *bank.maps).ends(0)
         bank.check_balance(grid)
+
+
+def notices_a_map_that_was_left_behind(source, target):
+    with zgrid.connect(source.url) as origin, zgrid.connect(target.url) as grid:
+        for count, maps in (b"1", ["ahead", "behind"]), (b"2", ["ahead"]):
+            origin.transact(lambda tx: [tx.map(name).add("count", 1) for name in ("ahead", "behind")])
+            with Mirror(source, target, *maps) as mirror:
+                mirror.until("the change arrives", lambda: is_following(mirror) and grid.map("ahead").get("count") == count)
+                mirror.stop()
+    promote(target, "ahead", "behind").ends(1, "MISMATCH", "went on without map behind")
+    promote(target, "ahead").ends(0)
+    promote(target, "behind", "--accept-data-loss").ends(6, None, "a later mirror omitted it")
+
+
+def keeps_the_expiry_of_leased_jobs(source, target):
+    with zgrid.connect(source.url) as origin, zgrid.connect(target.url) as grid, Mirror(source, target, "jobs") as mirror:
+        mirror.until("the first copy is complete", lambda: is_following(mirror))
+        for name, ttls in ("expired", [100]), ("persistent", [600000, None]), ("expiring", [600000]):
+            queue = origin.map("jobs", codec="json").queue(name, lease=600)
+            queue.push(*range(6))
+            check(all(queue.take(timeout=0) for _ in range(5)), "the jobs are taken")
+            for ttl in ttls:
+                origin.request("PEXPIRE" if ttl else "PERSIST", "jobs", name.encode(), ttl)
+        queue.take(timeout=0)
+        time.sleep(0.2)
+        result = Mirror(source, target, "jobs", "--finish").ends(0).lines[-1]
+        check(result["returned_jobs"] == 11, result)
+        copy = grid.map("jobs", codec="json")
+        check("expired" not in copy, "the jobs of an expired queue have returned")
+        check(0 < copy.ttl("expiring") <= 600 and not copy.ttl("persistent"), "the TTLs of the queues")
+        jobs = [copy.queue("expiring").take(timeout=0).value for _ in range(6)]
+        check(jobs == list(range(6)), jobs)
+
+
+def stays_whole_while_maps_are_created(source, target):
+    """It has to run first, because it mirrors all maps."""
+    def write(url):
+        with zgrid.connect(url) as origin:
+            for number in itertools.takewhile(lambda _: not stopped.wait(0.01), itertools.count()):
+                origin.transact(lambda tx: [tx.map(name).add("count", 1) for name in ("total", "part%d" % (number // 40))])
+    stopped, writer = threading.Event(), threading.Thread(target=write, args=(source.url,))
+    source.send([("DM.PUT", "total", "count", 0)])
+    with zgrid.connect(target.url) as grid:
+        with Mirror(source, target) as mirror:
+            mirror.until("the first copy is complete", lambda: is_following(mirror))
+            writer.start()
+            try:
+                mirror.until("a second map joins", lambda: "part1" in grid.map("zgrid.mirror", codec="bytes"))
+                mirror.process.kill()
+            finally:
+                stopped.set()
+                writer.join()
+        promote(target).ends(0)
+        parts = sum(int(grid.map("part%d" % number).get("count", 0)) for number in range(100))
+        check(parts == int(grid.map("total")["count"]), "the new maps have parts of transactions")
 
 
 def writes_a_small_batch_at_once(source, target):
@@ -170,7 +239,9 @@ def completes_a_journal(source, target):
 def scenario():
     with tempfile.TemporaryDirectory() as directory, Side(directory, "source", ["read:*", "monitor"]) as source, \
             Side(directory, "target", ["read,write:*", "lock:zgrid.mirror"], "--set", "limits.value_max=100000") as target:
-        for test in rejects_other_writers, keeps_transactions_whole, writes_a_small_batch_at_once, completes_a_journal:
+        for test in (stays_whole_while_maps_are_created, rejects_other_writers, keeps_transactions_whole,
+                     notices_a_map_that_was_left_behind, keeps_the_expiry_of_leased_jobs, writes_a_small_batch_at_once,
+                     completes_a_journal):
             say(test.__name__)
             test(source, target)
 

@@ -27,7 +27,8 @@ ARGUMENT = "an-argument-that-is-data"
 class Operator:
     def __init__(self, site):
         self.site, self.pages, self.secrets = site, {}, {}
-        for user, rights in {"all": ["admin"], "shop": ["monitor", "read:shop"], "metrics": ["monitor"]}.items():
+        users = {"all": ["admin"], "shop": ["monitor", "read:shop"], "metrics": ["monitor"], "loader": ["read,write:small"]}
+        for user, rights in users.items():
             key = site.path(user + ".key")
             tool("keys", "user", user, *rights, "--folder", site.keys, "--members", HOSTS, "--key", key)
             with open(key, encoding="ascii") as file:
@@ -218,6 +219,16 @@ def permissions(operator):
             check(("invoices" in text, "emails" in text) == (user == "all", user != "metrics"), "the metrics of " + user)
 
 
+def load_without_statistics(site):
+    """A user who cannot see the count of evictions still learns that a load did not fit."""
+    site.tool("map", "set", "small", "max_entries", "100", "policy", "lru")
+    for rows, status in (10, 0), (1000, 6):
+        done = subprocess.run([os.path.join(BUILD, "zgrid"), "--server", site.endpoints, "--key", site.path("loader.key"),
+                               "--map", "small", "load", "-"], capture_output=True, text=True, timeout=60, check=False,
+                              input="".join('{"key":"k%d","value":"v"}\n' % row for row in range(rows)))
+        check(done.returncode == status and ("evicted" in done.stderr) == bool(status), done)
+
+
 def check_no_traffic(rows):
     check(rows and all(has(row, added_per_min=0, removed_per_min=0) and row["state"] != "moving" for row in rows),
           "loading counts as traffic: %s" % rows)
@@ -267,6 +278,7 @@ def play():
                 dashboard(operator)
                 permissions(operator)
             check(peer.ask("DESTROY", "filler").status == zgp.OK, "DESTROY")
+        load_without_statistics(site)
         failover(operator)
     standalone_restart()
 

@@ -75,7 +75,7 @@ def job_entries(peer, name):
     while cursor != 0:
         page = peer.ask("SCAN", "zgrid.mirror", None, None, {"count": 1000, "cursor": cursor or 0})
         keys, cursor = keys + page.value, page.meta["cursor"]
-    return [key for key in keys if key.startswith(b"\xff") and name in key]
+    return [key for key in keys if key.startswith(b"\xff") and not key.startswith(b"\xffgrup") and name in key]
 
 
 def finish_copy_without_leases(source, target):

@@ -144,7 +144,8 @@ storage_new (const storage_config_t *config, epochs_t *epochs)
                                                                : HISTORY_BYTES_DEFAULT);
     if (!has_histories || !parking_open (self, storage_execute_parked) || !self->pool.heap
         || !self->pool.tables || !self->pool.reclaim || !self->partitions || !self->words || !self->logs.dirty
-        || !self->tallies || (config->op_stats && (!self->op_stats || !queue_tracker_open (self)))) {
+        || !self->tallies || (config->op_stats && !self->op_stats)
+        || (config->tracks_queues && !queue_tracker_open (self))) {
         storage_destroy (&self);
         return NULL;
     }

@@ -7,12 +7,14 @@
 #include <sys/param.h>
 
 #include "base/mem.h"
+#include "cmd/zgrid/admin/map_impact.h"
 #include "cmd/zgrid/command_line/commands.h"
 #include "cmd/zgrid/command_line/removal.h"
 #include "cmd/zgrid/queries/cluster.h"
 #include "host/clocks.h"
 #include "data/watches/watch_cursor.h"
 #include "mirror_flaws.h"
+#include "mirror_group.h"
 #include "mirror_jobs.h"
 #include "mirror_leases.h"
 #include "mirror_commit.h"
@@ -237,14 +239,15 @@ s_add_mark (mirror_transaction_t *transaction, copy_target_t *target, const char
                                                           : MARK_VERIFIED;
         return true;
     }
-    *kind = !s_is_past_snapshot (text)  ? MARK_INCOMPLETE
-            : demand == MIRROR_VERIFIED ? MARK_VERIFIED
-                                        : MARK_PROMOTED;
+    *kind = !bytes_is (text, MIRROR_NEW) && !s_is_past_snapshot (text) ? MARK_INCOMPLETE
+            : demand == MIRROR_VERIFIED                                ? MARK_VERIFIED
+                                                                       : MARK_PROMOTED;
     if (*kind == MARK_INCOMPLETE && demand != MIRROR_AS_IT_IS)
         return copy_fail (
             target->error, ZGRID_MISMATCH,
             "nothing has taken over, because the copy of map %s is not complete; let the mirror finish "
-            "it, or use it without the missing keys with `zgrid promote --accept-data-loss`",
+            "it, or accept missing keys, and parts of transactions in all maps of that mirror, with "
+            "`zgrid promote --accept-data-loss`",
             map);
     buf_t mark = BUF_INIT;
     buf_add_text (&mark, s_marks[*kind]);
@@ -319,9 +322,55 @@ s_warn_of_flaws (s_takeover_t *self, s_mark_t mark)
         tool_warn (self->tool, "map %s may have parts of transactions, because %s", self->map, why);
     if (mark == MARK_INCOMPLETE)
         tool_warn (self->tool,
-                   "map %s lacks keys, because its copy was not complete; restore it from a backup",
+                   "map %s lacks keys, because its copy was not complete, so all maps of its mirror may have "
+                   "parts of transactions; restore them from a backup",
                    self->map);
     self->lacks_data |= why || mark == MARK_INCOMPLETE;
+    return true;
+}
+
+//  `--finish` needs no such check, because the source has no further changes to its maps.
+static bool
+s_check_groups (s_takeover_t *self, const char *const *maps, size_t count)
+{
+    const char *map;
+    if (!mirror_group_check (self->target, maps, count, &map))
+        return false;
+    if (!map)
+        return true;
+    if (self->demand == MIRROR_WHOLE)
+        return copy_fail (self->target->error, ZGRID_MISMATCH,
+                          "nothing has taken over, because a later mirror went on without map %s, which may "
+                          "lack its parts of transactions; mirror it again, or use it as it is with "
+                          "`zgrid promote --accept-data-loss`",
+                          map);
+    tool_warn (self->tool, "map %s may lack its parts of transactions, because a later mirror omitted it",
+               map);
+    self->lacks_data = true;
+    return true;
+}
+
+//  A map's limits evict as soon as it has taken over. Reading them needs the monitor permission.
+static bool
+s_check_limits (s_takeover_t *self, const char *const *maps, size_t count)
+{
+    tool_t tool = *self->tool;
+    int status;
+    tool.client = self->target->client;
+    json_auto_t *cluster = count ? cluster_fetch_current (tool.client, maps[0], &status) : nullptr;
+    for (size_t at = 0; cluster && at < count; at++) {
+        if (!map_impact_is_due_to_evict (&tool, cluster, maps[at])
+            || !removal_is_mirrored (tool.client, maps[at]))
+            continue;
+        if (self->demand != MIRROR_AS_IT_IS)
+            return copy_fail (self->target->error, ZGRID_MISMATCH,
+                              "nothing has taken over, because map %s exceeds its limits in the target and "
+                              "would evict keys; raise them with `zgrid map set`, or run `zgrid promote "
+                              "--accept-data-loss` there",
+                              maps[at]);
+        tool_warn (self->tool, "map %s will evict keys, because it exceeds its limits", maps[at]);
+        self->lacks_data = true;
+    }
     return true;
 }
 
@@ -374,9 +423,10 @@ mirror_take_over (const tool_t *tool, copy_target_t *target, const char *const *
     s_mark_t *marks = calloc (count + 1, sizeof *marks);
     bool lacks_leases = false;
     bool good = marks || copy_out_of_memory (target->error);
+    good = good && (demand == MIRROR_VERIFIED || s_check_groups (&self, maps, count));
     for (size_t at = 0; good && demand == MIRROR_WHOLE && at < count; at++)
         good = s_refuse_flaws (target, maps[at]);
-    good = good && s_mark (target, maps, count, demand, marks);
+    good = good && s_check_limits (&self, maps, count) && s_mark (target, maps, count, demand, marks);
     for (size_t at = 0; good && at < count; at++) {
         lacks_leases |= marks[at] == MARK_PROMOTED && !mirror_jobs_are_reported (target, maps[at]);
         self.map = maps[at];

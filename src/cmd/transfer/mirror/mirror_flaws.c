@@ -11,6 +11,7 @@ static const struct {
     const char *why;
 } s_flaws[MIRROR_FLAWS] = {
     [MIRROR_LOST_KEYS] = { "\xfflost", "the target has evicted or deleted some of its keys" },
+    [MIRROR_DESTROYED] = { "\xffgone", "`zgrid destroy` has deleted its keys in the target" },
     [MIRROR_DIVIDED] = { "\xffpart", "the source's upgrade was not finished when the mirror started" },
     [MIRROR_LEFT_OUT] = { "\xffleft", nullptr },
 };
@@ -36,6 +37,17 @@ mirror_flaws_set (copy_target_t *target, const char *map, mirror_flaw_t flaw, bo
                                                 nullptr, nullptr)
                             : zgrid_client_del (target->client, MIRROR_STATE_MAP, key, nullptr, nullptr);
     return status == ZGRID_NOTFOUND || mirror_state_check (target, status);
+}
+
+int
+mirror_flaws_set_destroyed (zgrid_client_t *client, const char *map, bool is_present)
+{
+    s_key_t room;
+    zgrid_bytes_t key = s_key (room, map, MIRROR_DESTROYED);
+    zgrid_options_t options = ZGRID_OPTIONS_INIT;
+    options.if_absent = true;
+    return is_present ? zgrid_client_put (client, MIRROR_STATE_MAP, key, zgrid_str (""), &options, nullptr)
+                      : zgrid_client_del (client, MIRROR_STATE_MAP, key, nullptr, nullptr);
 }
 
 bool

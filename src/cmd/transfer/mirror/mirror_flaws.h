@@ -11,6 +11,7 @@
 
 typedef enum {
     MIRROR_LOST_KEYS, // The target has evicted or deleted some
+    MIRROR_DESTROYED, // Only a new copy removes this one, because an audit may have counted earlier
     MIRROR_DIVIDED,   // The source's watches do not deliver whole transactions
     MIRROR_LEFT_OUT,  // The source has this map, but it is an AP map
     MIRROR_FLAWS
@@ -19,6 +20,10 @@ typedef enum {
 //  Records a flaw, or removes its record.
 [[nodiscard]] bool
 mirror_flaws_set (copy_target_t *target, const char *map, mirror_flaw_t flaw, bool is_present);
+
+//  The same for `zgrid destroy`. Returns the status, which is ZGRID_EXISTS if the flaw was already recorded.
+[[nodiscard]] int
+mirror_flaws_set_destroyed (zgrid_client_t *client, const char *map, bool is_present);
 
 //  Sets *why to the reason why the map may have parts of transactions, or to NULL.
 [[nodiscard]] bool

@@ -30,6 +30,7 @@ typedef struct {
     uint32_t number;
     char name[TARGET_MAP_MAX];
     bool is_checked;
+    bool is_late;        // It was discovered while the thread was running, and is empty in the target
     uint64_t extra_keys; // Counted by the check
     mirror_phase_t phase;
     zgrid_watch_t *watch;
@@ -39,6 +40,7 @@ typedef struct {
     //  The cursors have a terminating zero.
     buf_t saved, applied;
     bool is_incomplete; // The saved cursor must begin with MIRROR_COPYING
+    bool is_new;        // The saved cursor must be MIRROR_NEW, and the snapshot is held like other changes
     uint64_t cursor_version, saved_at, verified_at;
     uint64_t token, finish_token;
     bool is_reserved; // This session has taken the lock

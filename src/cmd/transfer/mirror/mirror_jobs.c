@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "data/collections/collection.h"
+#include "host/clocks.h"
 #include "monitoring/http/tree.h"
 #include "mirror_state.h"
 
@@ -49,6 +50,14 @@ s_make_key (s_key_t key, const char *map, bytes_t queue, bytes_t receipt)
     return bytes_of (key, size + sizeof hash + receipt.size);
 }
 
+//  Converts a Unix time to the clock of copy_entry_t.
+static uint64_t
+s_expiry (uint64_t wall)
+{
+    int64_t left = (int64_t) (wall - clocks_ms (CLOCK_REALTIME));
+    return wall ? copy_expiry (MAX (left, 0), clocks_ms (CLOCK_MONOTONIC)) : 0;
+}
+
 bool
 mirror_jobs_add (copy_batch_t *leases, const char *map, bytes_t receipt, uint64_t version,
                  const job_lease_t *lease, uint64_t value_max)
@@ -64,7 +73,7 @@ mirror_jobs_add (copy_batch_t *leases, const char *map, bytes_t receipt, uint64_
                 && copy_batch_add (
                     leases, &(copy_entry_t) { s_make_key (key, map, lease->queue, receipt),
                                               bytes_of (value.data, value.size > value_max ? 0 : value.size),
-                                              .present = true });
+                                              .expires_at = s_expiry (lease->expires_at), .present = true });
     buf_clear (&value);
     return good;
 }
@@ -76,6 +85,7 @@ mirror_jobs_add_change (copy_batch_t *leases, const char *map, const zgrid_chang
     bytes_t note = bytes_of (change->value.data, change->value.size), receipt = tree_text (note, "receipt");
     job_lease_t lease = { .is_queue = tree_number (note, "queue"),
                           .is_batch = true,
+                          .expires_at = (uint64_t) tree_number (note, "expires_at"),
                           .queue = bytes_of (change->key.data, change->key.size) };
     const collection_command_t *command = collection_find (tree_text (note, "command"));
     uint32_t count;
@@ -87,7 +97,8 @@ mirror_jobs_add_change (copy_batch_t *leases, const char *map, const zgrid_chang
                                                  .present = !tree_number (note, "ended") });
     lease.command = (uint8_t) (command - collection_commands);
     lease.element = bytes_of (jobs.at, (size_t) (jobs.end - jobs.at));
-    return mirror_jobs_add (leases, map, receipt, change->version, &lease, value_max);
+    uint64_t taken = (uint64_t) tree_number (note, "taken");
+    return mirror_jobs_add (leases, map, receipt, taken ? taken : change->version, &lease, value_max);
 }
 
 bool
@@ -187,6 +198,27 @@ s_compare_newest_first (const void *left, const void *right)
     return order ? order : (a->version < b->version) - (a->version > b->version);
 }
 
+//  As on a server, a queue that exists keeps its TTL, and a new one lasts as long as any of its jobs. This
+//  leaves in each job the expiry time that its queue must get, or 0.
+static bool
+s_choose_expiry (copy_target_t *target, const char *map, s_job_t *first, const s_job_t *end)
+{
+    for (s_job_t *next = first; first < end; first = next) {
+        zgrid_bytes_t queue = { first->lease.queue.data, first->lease.queue.size };
+        uint64_t last = first->lease.expires_at;
+        for (; next < end && bytes_equal (next->lease.queue, first->lease.queue); next++)
+            last = last && next->lease.expires_at ? MAX (last, next->lease.expires_at) : 0;
+        int status = last ? zgrid_client_call (target->client, "EXISTS", map, &queue, nullptr, nullptr,
+                                               nullptr)
+                          : ZGRID_OK;
+        if (status != ZGRID_OK && status != ZGRID_NOTFOUND)
+            return target_fail (target, status, map, zgrid_client_error (target->client));
+        for (s_job_t *job = first; job < next; job++)
+            job->lease.expires_at = status == ZGRID_NOTFOUND ? last : 0;
+    }
+    return true;
+}
+
 //  Jobs that return to the same place in one EXEC.
 typedef struct {
     const s_job_t *first, *end;
@@ -246,7 +278,8 @@ static int
 s_add_move (copy_target_t *target, const char *map, s_move_t move)
 {
     bytes_t queue = move.first->lease.queue;
-    options_t options = { .given = 0 };
+    uint64_t expires_at = move.first->lease.expires_at;
+    options_t options = { .given = expires_at ? OPT_pxat : 0, .time = expires_at };
     buf_t words = BUF_INIT, request = BUF_INIT;
     s_encode_push (move, &words);
     wire_add_array (&request, 2);
@@ -320,6 +353,7 @@ mirror_jobs_return (copy_target_t *target, const char *map, mirror_jobs_result_t
         found += s_parse_job (copy_batch_get (&search.jobs, at), &jobs[found]);
     if (found)
         qsort (jobs, found, sizeof *jobs, s_compare_newest_first);
+    good = good && s_choose_expiry (target, map, jobs, jobs + found);
     for (const s_job_t *next = jobs; good && next < jobs + found;)
         good = s_return_some (target, map, &next, jobs + found);
     for (size_t at = 0; at < found; at++)

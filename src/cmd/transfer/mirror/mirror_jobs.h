@@ -6,6 +6,7 @@
 //
 //  The hash tag lets one EXEC move a job from here to its queue. The value is empty if the job is too large
 //  to copy. An empty entry without a hash and a receipt says that the source reports all of its leases.
+//  The copy of a job expires with its queue.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef ZGRID_MIRROR_JOBS_H_INCLUDED
 #define ZGRID_MIRROR_JOBS_H_INCLUDED

@@ -259,7 +259,7 @@ s_save (mirror_map_t *self, bool is_forced)
 {
     buf_t text = BUF_INIT;
     buf_add_text (&text, self->is_incomplete ? MIRROR_COPYING : "");
-    buf_add_text (&text, s_text (&self->applied));
+    buf_add_text (&text, self->is_new ? MIRROR_NEW : s_text (&self->applied));
     self->saved_at = mirror_now ();
     bool good = (!text.failed || copy_out_of_memory (&self->session->error))
                 && (!is_forced && bytes_is (buf_bytes (&text), s_text (&self->saved))
@@ -282,6 +282,7 @@ mirror_map_mark_incomplete (void *map)
     if (self->is_incomplete)
         return true;
     self->is_incomplete = true;
+    self->is_new = false;
     mirror_map_publish (self);
     return mirror_map_save (self);
 }
@@ -290,7 +291,7 @@ bool
 mirror_map_mark_whole (mirror_map_t *self)
 {
     mirror_session_t *session = self->session;
-    self->is_incomplete = false;
+    self->is_incomplete = self->is_new = false;
     return mirror_keep_locks (session)
            && (session->divides_transactions
                || mirror_flaws_set (&session->target, self->name, MIRROR_DIVIDED, false))
@@ -424,6 +425,7 @@ mirror_map_check (mirror_map_t *self, bool *removes_most)
         return false;
     zgrid_watch_destroy (&self->watch);
     self->extra_keys = 0;
+    self->is_late &= size == 0;
     if (!target_check_replaceable (&session->target, self->name)
         || (size && !resumed && !target_scan (&session->target, self->name, false, s_count_extra_keys, self)))
         return false;
@@ -461,6 +463,7 @@ s_begin_copy (mirror_map_t *self, bool had_copy)
                 && mirror_flaws_set (target, self->name, MIRROR_LOST_KEYS, false)
                 && mirror_flaws_set (target, self->name, MIRROR_LEFT_OUT, false)
                 && target_scan (target, self->name, false, s_delete_extra_keys, self)
+                && mirror_flaws_set (target, self->name, MIRROR_DESTROYED, false)
                 && mirror_jobs_forget (target, self->name) && mirror_jobs_note_reported (target, self->name);
     return mirror_keep_lock_for_write (self) && good
            && mirror_map_set_cursor (self, &self->applied, bytes_str (zgrid_watch_cursor (self->watch)))
@@ -486,11 +489,15 @@ mirror_map_open (mirror_map_t *self)
     bool had_copy = self->cursor_version || self->saved_at,
          in_snapshot = zgrid_watch_in_snapshot (self->watch);
     bytes_t cursor = bytes_str (s_text (&self->saved));
-    self->is_incomplete = bytes_strip_prefix (&cursor, MIRROR_COPYING) || !resumed || in_snapshot;
+    self->is_new = self->is_late && !had_copy && !self->session->divides_transactions;
+    self->is_incomplete = !self->is_new
+                          && (bytes_strip_prefix (&cursor, MIRROR_COPYING) || !resumed || in_snapshot);
     self->plan = (mirror_plan_t) { &target->secret, .bytes_max = target->value_max / 2 };
     target->arg = self;
     const mirror_part_t part = { self->name, .keep_lock = mirror_keep_lock_for_write,
                                  .skip_step = mirror_map_mark_incomplete, .arg = self };
+    if (self->is_new && !mirror_jobs_note_reported (target, self->name)) // `promote` may come at any time
+        return false;
     //  Giving the cursor a new version makes any commit fail that an earlier session still has under way.
     if (!mirror_map_set_cursor (self, &self->applied, cursor) || !s_save (self, true)
         || (s_can_guard (self->session) && !mirror_state_guard (target, self->name, true))
@@ -499,7 +506,7 @@ mirror_map_open (mirror_map_t *self)
         || !mirror_keep_locks (self->session)
         || !(resumed ? mirror_commit_recover (target, &part) : s_begin_copy (self, had_copy)))
         return false;
-    self->phase = in_snapshot ? MIRROR_STREAMING : MIRROR_JOINING;
+    self->phase = in_snapshot && !self->is_new ? MIRROR_STREAMING : MIRROR_JOINING;
     self->has_news = true;
     zgrid_watch_on_ready (self->watch, s_on_ready, self);
     mirror_map_publish (self);

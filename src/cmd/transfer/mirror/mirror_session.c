@@ -13,6 +13,7 @@
 
 #include "base/mem.h"
 #include "host/threads.h"
+#include "mirror_group.h"
 #include "mirror_impl.h"
 #include "protocol/slot.h"
 
@@ -36,6 +37,23 @@ static bool
 s_is_candidate (const mirror_map_t *map)
 {
     return map->phase == MIRROR_WAITING && !map->is_finished;
+}
+
+//  Does nothing unless a map is about to be opened.
+static bool
+s_record_group (mirror_session_t *self)
+{
+    const char *names[MIRROR_MAPS_MAX];
+    size_t count = 0;
+    bool has_grown = false;
+    for (size_t at = 0; at < self->known; at++) {
+        const mirror_map_t *map = self->maps[at];
+        if (!map->is_reserved || map->is_finished)
+            continue;
+        names[count++] = map->name;
+        has_grown |= s_is_candidate (map);
+    }
+    return !has_grown || mirror_group_record (&self->target, names, count);
 }
 
 //  Two mirrors must not divide the maps between them, because each would write its part of a transaction.
@@ -63,6 +81,7 @@ s_admit_maps (mirror_session_t *self)
             self->error.status = ZGRID_OK;
         good = self->error.status == ZGRID_OK;
     }
+    good = good && s_record_group (self);
     for (size_t at = 0; good && at < self->known; at++)
         if (s_is_candidate (self->maps[at]) && self->maps[at]->is_reserved)
             good = mirror_keep_locks (self) && mirror_map_open (self->maps[at]);
@@ -182,6 +201,11 @@ s_begin_batch (mirror_session_t *self)
 {
     bool has_newcomers = false;
     for (size_t at = 0; at < self->known; at++) {
+        while (self->maps[at]->phase == MIRROR_JOINING && zgrid_watch_in_snapshot (self->maps[at]->watch))
+            if (!s_receive (self, WAIT_MS))
+                return false;
+    }
+    for (size_t at = 0; at < self->known; at++) {
         self->maps[at]->choice.is_part = s_holds_changes (self->maps[at]);
         has_newcomers |= self->maps[at]->phase == MIRROR_JOINING;
     }
@@ -250,6 +274,15 @@ s_await_discovery (mirror_session_t *self)
 }
 
 static bool
+s_omits_new_map (const mirror_session_t *self)
+{
+    for (size_t at = 0; at < self->known; at++)
+        if (self->maps[at]->is_new && s_holds_changes (self->maps[at]) && !self->maps[at]->choice.is_part)
+            return true;
+    return false;
+}
+
+static bool
 s_write_batch (mirror_session_t *self)
 {
     if (!s_begin_batch (self))
@@ -265,6 +298,8 @@ s_write_batch (mirror_session_t *self)
         //  The target must know of a new map before it gets a part of a transaction that has created it.
         if (is_ready && self->config->discovers && !s_admit_maps (self))
             return false;
+        if (s_omits_new_map (self)) // The next batch has its entries as well as these changes
+            return true;
         if (is_ready && !mirror_apply_commit (self, &is_done))
             return false;
     }
@@ -470,6 +505,7 @@ mirror_session_add (mirror_session_t *self, const char *name)
     if (!map)
         return false;
     map->session = self;
+    map->is_late = self->is_started && self->config->discovers;
     map->number = (uint32_t) self->count;
     snprintf (map->name, sizeof map->name, "%s", name);
     map->published = map->status = (mirror_status_t) { .map = map->name, .complete_at = mirror_now () };

@@ -19,6 +19,8 @@ mirror_watch_options (const char *saved)
     zgrid_watch_options_t options = ZGRID_WATCH_OPTIONS_INIT;
     if (strncmp (saved, MIRROR_COPYING, strlen (MIRROR_COPYING)) == 0)
         saved += strlen (MIRROR_COPYING);
+    if (strcmp (saved, MIRROR_NEW) == 0)
+        saved = "";
     options.cursor = *saved ? saved : nullptr;
     options.snapshot = !*saved;
     options.batch = COPY_BATCH_ENTRIES;

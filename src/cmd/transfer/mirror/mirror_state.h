@@ -9,6 +9,9 @@
 #define MIRROR_STATE_MAP WIRE_MIRROR_MAP
 //  Precedes a map's cursor while its copy lacks keys, or may have parts of transactions.
 #define MIRROR_COPYING "copying "
+//  Stands in for the cursor of a map that the source has just created. Its entries arrive in one batch with
+//  the rest of their transactions, so the target is whole both before and after that.
+#define MIRROR_NEW "new"
 //  Replaces a map's cursor once the target has taken over, which stops every mirror of that map.
 //  Further words follow (mirror_finish.c).
 #define MIRROR_FINISHED "finished"

@@ -186,3 +186,22 @@ map_impact_announce (const tool_t *tool, json_t *cluster, const char *map, const
     }
     return removes_most;
 }
+
+bool
+map_impact_is_due_to_evict (const tool_t *tool, json_t *cluster, const char *map)
+{
+    map_settings_t settings = { .name = "" };
+    s_impact_t self = { .tool = tool, .cluster = cluster, .map = map, .after = &settings };
+    uint64_t bytes = 0;
+    JSON_EACH (declared, json_object_get (cluster, "maps"))
+        if (strcmp (cluster_text (declared, "name"), map) == 0)
+            settings = map_settings_of (declared);
+    if (!(settings.max_entries || settings.max_bytes) || s_count_entries (&self) != ZGRID_OK
+        || !self.removable)
+        return false;
+    (void) s_read_bytes (&self, &bytes); // A part of the size is a lower bound
+    uint64_t entry_bytes = slab_block_size (entry_size_for (0, bytes / self.entries));
+    return (map_change_excess (&settings, MAP_SETTING_max_entries, self.entries, entry_bytes)
+            || map_change_excess (&settings, MAP_SETTING_max_bytes, self.entries, entry_bytes))
+           && s_policy (&self) != MAP_POLICY_NONE;
+}

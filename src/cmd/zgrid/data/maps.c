@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "cmd/transfer/mirror/mirror_flaws.h"
 #include "cmd/zgrid/queries/cluster.h"
 #include "cmd/zgrid/command_line/commands.h"
 #include "cmd/zgrid/command_line/removal.h"
@@ -118,14 +119,31 @@ s_check_confirmed (tool_t *tool)
                            tool->map);
 }
 
+//  The loss is recorded first, so that `zgrid promote` finds it even if this command is interrupted.
+static int
+s_destroy_mirrored (tool_t *tool)
+{
+    uint64_t count = 0;
+    int recorded = mirror_flaws_set_destroyed (tool->client, tool->map, true);
+    if (recorded != ZGRID_OK && recorded != ZGRID_EXISTS)
+        return tool_fail_client (tool, recorded);
+    zgrid_client_act_as_mirror (tool->client, true);
+    int status = zgrid_client_destroy_map (tool->client, tool->map, &count);
+    zgrid_client_act_as_mirror (tool->client, false);
+    int code = s_print_count (tool, "removed", count, status);
+    if (status == ZGRID_DENIED && recorded == ZGRID_OK) // Nothing was deleted
+        (void) mirror_flaws_set_destroyed (tool->client, tool->map, false);
+    return code;
+}
+
 COMMAND (destroy, HELP_MAPS + 3, 0, 0, "--yes", "Delete every entry in a map", .uses_map = true,
          .prepare = s_check_confirmed, .examples = "--map cache destroy --yes",
          OPTIONS (FLAG ("yes", s_options.yes, "Confirm the deletion")))
 {
     uint64_t count = 0;
     s_announce_destruction (tool);
-    zgrid_client_act_as_mirror (tool->client, removal_is_mirrored (tool->client, tool->map));
+    if (removal_is_mirrored (tool->client, tool->map))
+        return s_destroy_mirrored (tool);
     int status = zgrid_client_destroy_map (tool->client, tool->map, &count);
-    zgrid_client_act_as_mirror (tool->client, false);
     return s_print_count (tool, "removed", count, status);
 }

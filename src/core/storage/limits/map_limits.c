@@ -95,11 +95,13 @@ limits_apply (storage_t *self, map_t *map, const map_settings_t *settings)
                     &(owner && owner->eviction ? owner->eviction : &self->limits->eviction)->all);
         return true;
     }
-    bool kept = bytes_equal (map_name (map), intent_map ()); // Never evicted
+    bool kept = settings->mirrored || bytes_equal (map_name (map), intent_map ()); // Never evicted
     bool own = kept || settings->max_entries || settings->max_bytes || settings->policy != MAP_POLICY_NODE;
-    map_policy_t policy = kept                                  ? MAP_POLICY_NONE
-                          : settings->policy == MAP_POLICY_NODE ? (map_policy_t) self->limits->eviction.policy
-                                                                : (map_policy_t) settings->policy;
+    map_policy_t chosen = settings->policy == MAP_POLICY_NODE ? (map_policy_t) self->limits->eviction.policy
+                                                              : (map_policy_t) settings->policy;
+    map_policy_t policy = kept ? MAP_POLICY_NONE : chosen;
+    //  A full cache is normal, so its limits would stall the mirror. The source's limits bound its size.
+    bool is_unlimited = settings->mirrored && chosen != MAP_POLICY_NONE && chosen != MAP_POLICY_NODE;
     if (own && !map->eviction && !s_make_evictor (self, map))
         return false;
     if (!own)
@@ -108,12 +110,14 @@ limits_apply (storage_t *self, map_t *map, const map_settings_t *settings)
     s_move_tallies (self, map, eviction);
     if (own) {
         eviction_set_policy (eviction, policy);
-        s_set_limit (self, eviction, &eviction->entries.account, settings->max_entries);
-        s_set_limit (self, eviction, &eviction->bytes.account, settings->max_bytes);
+        s_set_limit (self, eviction, &eviction->entries.account, is_unlimited ? 0 : settings->max_entries);
+        s_set_limit (self, eviction, &eviction->bytes.account, is_unlimited ? 0 : settings->max_bytes);
     }
-    uint8_t notes = policy != MAP_POLICY_S3FIFO ? STORE_NOTES_TIME
-                    : settings->idle            ? STORE_NOTES_TIME | STORE_NOTES_HIT
-                                                : STORE_NOTES_HIT;
+    //  Reads of a mirrored map are not timed, so idle timeouts begin when it is promoted.
+    uint8_t notes = settings->mirrored            ? STORE_NOTES_HIT
+                    : policy != MAP_POLICY_S3FIFO ? STORE_NOTES_TIME
+                    : settings->idle              ? STORE_NOTES_TIME | STORE_NOTES_HIT
+                                                  : STORE_NOTES_HIT;
     if (notes != map->notes)
         s_set_notes (self, map, notes);
     return true;

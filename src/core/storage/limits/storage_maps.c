@@ -43,7 +43,7 @@ s_apply_settings (storage_t *self, map_t *map)
 {
     const map_settings_t *settings = s_settings (self, map_name (map));
     map->ttl = settings ? settings->ttl : 0;
-    uint64_t idle = settings ? settings->idle : 0;
+    uint64_t idle = settings && !settings->mirrored ? settings->idle : 0; // Nobody reads a standby
     //  Real time in ticks (data/entries/access_clock.h). Accesses are noted in whole ticks, by local readers
     //  with a clock that may be one turn old
     uint64_t ticks = idle ? ((idle + 255) >> 8) + 2 : 0;

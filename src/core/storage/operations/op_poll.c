@@ -219,7 +219,7 @@ s_add_entry (s_poll_t *self, const poll_rows_t *rows, watch_span_t *span, const 
     entry_parts (found->entry, &change.key, &change.value);
     if (found->is_lease && lease_decode (change.value, &lease)) {
         version = lease_version (self->storage, found->entry);
-        watch_note_encode_lease (note, change.key, &lease);
+        watch_note_encode_lease (note, change.key, &lease, 0);
         self->out->failed |= note->failed;
         change = (history_change_t) { .kind = HISTORY_COLLECTION,
                                       .key = lease.queue,

@@ -307,7 +307,6 @@ leased_jobs_discard (op_context_t *call, const request_t *queue)
 static bool
 s_set_expiry (op_context_t *call, const lease_address_t *address, job_lease_t *lease, uint64_t expires_at)
 {
-    (void) address;
     if (lease->expires_at == expires_at || lease_job_has_expired (lease, call->moment.wall))
         return true;
     buf_t value = BUF_INIT;
@@ -315,9 +314,13 @@ s_set_expiry (op_context_t *call, const lease_address_t *address, job_lease_t *l
     lease->expires_at = expires_at;
     lease_encode_head (lease, &value);
     buf_add (&value, lease->element.data, lease->element.size);
-    bool is_stored = (!value.failed || call_refuse_no_memory (call)) && s_count_change (call, value.size)
-                     && call_put (call, &(call_value_t) { .first = buf_bytes (&value) },
-                                  entry_deadline (call->place.entry), &version);
+    bool is_stored = (!value.failed || call_refuse_no_memory (call)) && s_count_change (call, value.size);
+    if (is_stored) {
+        watch_note_lease (call, address, lease, true);
+        is_stored = call_put (call, &(call_value_t) { .first = buf_bytes (&value) },
+                              entry_deadline (call->place.entry), &version);
+        call->note = nullptr;
+    }
     buf_clear (&value);
     return is_stored;
 }

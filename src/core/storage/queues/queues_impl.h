@@ -6,7 +6,7 @@
 #include "base/buf.h"
 
 struct queues {
-    struct queue_tracker *tracker; // NULL without op_stats
+    struct queue_tracker *tracker; // NULL without tracks_queues
     buf_t related_key;          // Of a schedule or a dead-letter queue (job_schedule.h)
     uint64_t seen_lease_end; // Of the member's lease at the last job_grace_tick; 0: no entry was expiring
 };

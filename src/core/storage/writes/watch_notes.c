@@ -113,9 +113,13 @@ s_begin_lease (buf_t *out, bytes_t lease_key, uint32_t fields)
 }
 
 void
-watch_note_encode_lease (buf_t *out, bytes_t lease_key, const job_lease_t *lease)
+watch_note_encode_lease (buf_t *out, bytes_t lease_key, const job_lease_t *lease, uint64_t taken)
 {
-    s_begin_lease (out, lease_key, 3);
+    s_begin_lease (out, lease_key, 3U + (lease->expires_at != 0) + (taken != 0));
+    if (lease->expires_at)
+        wire_add_named_uint (out, "expires_at", lease->expires_at);
+    if (taken)
+        wire_add_named_uint (out, "taken", taken);
     wire_add_text (out, "command");
     wire_add_text (out, collection_commands[lease->command].name);
     s_add_flag (out, "queue", lease->is_queue);
@@ -133,7 +137,8 @@ watch_note_lease (op_context_t *call, const lease_address_t *address, const job_
     if (!watch_notes_are_wanted (call, map))
         return;
     if (begins && lease->element.size <= call->storage->config.value_max / 4)
-        watch_note_encode_lease (out, address->request.key, lease);
+        watch_note_encode_lease (out, address->request.key, lease,
+                                 call->place.entry ? lease_version (call->storage, call->place.entry) : 0);
     else {
         s_begin_lease (out, address->request.key, 1);
         s_add_flag (out, begins ? "oversized" : "ended", true);

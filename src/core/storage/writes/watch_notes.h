@@ -22,13 +22,15 @@ watch_notes_reserve (op_context_t *call, size_t size);
 void
 watch_note_collection (op_context_t *call, const collection_op_t *op);
 
-//  For a lease that begins or ends.
+//  For a lease that begins or ends. One whose jobs get a new expiry time begins again.
+//  The call must be at the lease.
 void
 watch_note_lease (op_context_t *call, const lease_address_t *address, const job_lease_t *lease, bool begins);
 
-//  Replaces `out` by the note about a lease that has begun.
+//  Replaces `out` by the note about a lease that has begun. `taken` is the version of its TAKE, or 0 if the
+//  change has that version.
 void
-watch_note_encode_lease (buf_t *out, bytes_t lease_key, const job_lease_t *lease);
+watch_note_encode_lease (buf_t *out, bytes_t lease_key, const job_lease_t *lease, uint64_t taken);
 
 //  Decides how call_open logs a new TTL, and returns the kind of change. *value_p may point to *base_p.
 change_kind_t

@@ -80,3 +80,27 @@ TEST (a_mirrored_entry_gets_no_default_ttl)
     rig_pass (&s_rig, 2000);
     ck_assert_uint_eq (s_do (OP_GET, "key", nullptr, ""), ZGRID_OK);
 }
+
+TEST (idle_timeouts_begin_at_the_promotion)
+{
+    s_configure ((map_settings_t) { .mirrored = 1, .idle = 5000 });
+    ck_assert_uint_eq (s_do (OP_PUT, "used", "1", "mirror"), ZGRID_OK);
+    ck_assert_uint_eq (s_do (OP_PUT, "unused", "1", "mirror"), ZGRID_OK);
+    rig_pass (&s_rig, 20000);
+    s_configure ((map_settings_t) { .idle = 5000 });
+    rig_pass (&s_rig, 3000);
+    ck_assert_uint_eq (s_do (OP_GET, "used", nullptr, ""), ZGRID_OK);
+    rig_pass (&s_rig, 4000);
+    ck_assert_uint_eq (s_do (OP_GET, "unused", nullptr, ""), ZGRID_NOTFOUND);
+}
+
+TEST (a_mirrored_map_does_not_evict)
+{
+    const char *const keys[] = { "a", "b", "c", "d", "e", "f" };
+    s_configure ((map_settings_t) { .mirrored = 1, .max_entries = 2, .policy = MAP_POLICY_LRU });
+    for (size_t at = 0; at < sizeof keys / sizeof *keys; at++)
+        ck_assert_uint_eq (s_do (OP_PUT, keys[at], "1", "mirror"), ZGRID_OK);
+    rig_pass (&s_rig, 2000);
+    for (size_t at = 0; at < sizeof keys / sizeof *keys; at++)
+        ck_assert_uint_eq (s_do (OP_GET, keys[at], nullptr, ""), ZGRID_OK);
+}

@@ -63,7 +63,9 @@ s_drain (const char *key)
 static void
 s_set_up (void)
 {
-    rig_open (&s_rig, 1, 1);
+    storage_config_t config = rig_config (1, 1);
+    config.tracks_queues = true;
+    ck_assert (rig_open_with (&s_rig, &config, nullptr));
     storage_clocks (s_rig.storage[0], s_rig.moment);
     s_push ("q", "leased", "queue");
     s_push ("q", "ready", "queue");
@@ -163,12 +165,11 @@ TEST (a_job_whose_key_was_taken_becomes_a_dead_letter)
 TEST (a_scan_finds_a_queue_with_only_delayed_jobs_under_its_own_name)
 {
     s_push ("waiting", "job", "queue delay=2000");
-    static const char found[] = "[waiting]";
-    const char *options = "type=withleased match=waiting";
-    ck_assert_str_eq (answer_text (rig_do (&s_rig, OP_SCAN, nullptr, nullptr, options)), found);
+    rig_request_t scan = rig_words (OP_SCAN, nullptr, nullptr, "type=withleased match=waiting count=1000");
+    ck_assert_str_eq (answer_text (rig_ask (&s_rig, &scan)), "[waiting]");
     s_pass (S_LATER_MS);
     ck_assert_str_eq (s_drain ("waiting"), "j");
-    ck_assert_str_eq (answer_text (rig_do (&s_rig, OP_SCAN, nullptr, nullptr, options)), "[]");
+    ck_assert_str_eq (answer_text (rig_ask (&s_rig, &scan)), "[]");
 }
 
 TEST (a_snapshot_lists_the_leased_jobs_in_order)

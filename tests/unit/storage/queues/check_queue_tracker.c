@@ -23,6 +23,7 @@ s_set_up (void)
     op_stats_config_t op_stats = { .clock = s_clock, .sampling = 1000 };
     storage_config_t config = rig_config (1, 4);
     config.op_stats = &op_stats;
+    config.tracks_queues = true;
     config.value_max = 1U << 20; // Enough for a lease of several jobs
     ck_assert (rig_open_with (&s_rig, &config, NULL));
     storage_clocks (s_rig.storage[0], s_rig.moment);
