@@ -331,9 +331,8 @@ s_import (import_t *self)
         || !import_watch_leases (self))
         return false;
     if (self->source->is_zgrid)
-        tool_warn (
-            tool,
-            "kept entries and owned tables are not copied; their owners put them back. Maps other than the Redis databases need `zgrid mirror`");
+        tool_warn (tool, "kept entries and owned tables are not copied; their owners put them back. "
+                         "Maps other than the Redis databases need `zgrid mirror`");
     if (self->removes_most && !s_options.check_only
         && !removal_count_down (s_options.yes, s_keep_source_alive, self->source))
         return false;
