@@ -76,4 +76,5 @@ def scenario():
         check(all(program.returncode == 0 for program in programs), "a client's checks failed")
 
 
-main("watches, transactions and elections of the clients", scenario, 120)
+#  The limit includes the first build of the Go and Java programs, which takes over a minute on a busy machine.
+main("watches, transactions and elections of the clients", scenario, 300)

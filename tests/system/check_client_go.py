@@ -22,4 +22,4 @@ def scenario():
 
 
 GO.require()
-main("the Go client", scenario, 120)
+main("the Go client", scenario, 300)

@@ -125,4 +125,4 @@ def scenario():
         expect(workers, "rain")
 
 
-main("workers and watches during outages", scenario, 120)
+main("workers and watches during outages", scenario, 240)

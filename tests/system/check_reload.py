@@ -51,7 +51,7 @@ class Server:
 
     def fits(self, prefix, megabytes):
         lines = "".join("%s%d\t%s\n" % (prefix, at, "v" * 10000) for at in range(100 * megabytes))
-        return self.tool("load", "-", text=lines).returncode == 0
+        return self.tool("load", "-", "--allow-eviction", text=lines).returncode == 0
 
     def metric(self, name):
         connection = http.client.HTTPConnection(self.words["http"].partition("//")[2])

@@ -169,7 +169,8 @@ def check_commands(port, secrets):
         commands = [[b"setbit", b"k", b"0", b"1"] if words[0] == b"setbit" else words for words in commands]
         for words in commands:
             said = [ask(*words), ask(b"MULTI"), ask(*words), ask(b"EXEC")]
-            check(said[0][:7] == said[2][:7] == b"-NOPERM" and said[3].startswith(b"-EXECABORT"), (words, said))
+            queued = b"-ERR Co" if words[0] == b"zgrid.export" else b"-NOPERM"  # MULTI allows no export
+            check(said[0][:7] == b"-NOPERM" and said[2][:7] == queued and said[3].startswith(b"-EXECABORT"), (words, said))
             said = ask(b"EVAL", b"return redis.call(unpack(ARGV))", b"1", b"k", *words)
             check(words[0] in IDLE or isinstance(said, bytes) and said[:1] == b"-", (words, said))
 
