@@ -239,7 +239,7 @@ s_other_seeds (const zgrid_node_t *self, char text[SEEDS_ROOM])
     return text;
 }
 
-//  The reason for waiting if this node may not bootstrap a cluster by itself, and NULL otherwise.
+//  The reason for waiting if this node may not bootstrap a cluster automatically, and NULL otherwise.
 static const char *
 s_join_only_hint (const zgrid_node_t *self)
 {

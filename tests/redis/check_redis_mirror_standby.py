@@ -156,7 +156,7 @@ def notices_a_map_that_was_left_behind(source, target):
             with Mirror(source, target, *maps) as mirror:
                 mirror.until("the change arrives", lambda: is_following(mirror) and grid.map("ahead").get("count") == count)
                 mirror.stop()
-    promote(target, "ahead", "behind").ends(1, "MISMATCH", "went on without map behind")
+    promote(target, "ahead", "behind").ends(1, "MISMATCH", "continued without map behind")
     promote(target, "ahead").ends(0)
     promote(target, "behind", "--accept-data-loss").ends(6, None, "a later mirror omitted it")
 

@@ -339,11 +339,12 @@ s_check_groups (s_takeover_t *self, const char *const *maps, size_t count)
     if (!map)
         return true;
     if (self->demand == MIRROR_WHOLE)
-        return copy_fail (self->target->error, ZGRID_MISMATCH,
-                          "nothing has taken over, because a later mirror went on without map %s, which may "
-                          "lack its parts of transactions; mirror it again, or use it as it is with "
-                          "`zgrid promote --accept-data-loss`",
-                          map);
+        return copy_fail (
+            self->target->error, ZGRID_MISMATCH,
+            "nothing has taken over, because a later mirror continued without map %s, which may "
+            "lack its parts of transactions; mirror it again, or use it as it is with "
+            "`zgrid promote --accept-data-loss`",
+            map);
     tool_warn (self->tool, "map %s may lack its parts of transactions, because a later mirror omitted it",
                map);
     self->lacks_data = true;

@@ -75,7 +75,7 @@ s_has_taken_over (copy_target_t *target, const char *map)
            && mirror_is_finished_mark (saved.value);
 }
 
-//  Counts the members of the map's group. Fails at one that would go on being mirrored.
+//  Counts the members of the map's group. Fails at one that would still be mirrored.
 static bool
 s_check_members (const s_check_t *self, const char *map, bytes_t group, uint64_t *members)
 {

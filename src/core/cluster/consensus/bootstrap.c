@@ -14,7 +14,7 @@
 #include "protocol/feature.h"
 
 #define CALL_PERIODS 4     // How long a founder waits for its seeds, and for members that know its address
-#define CONTACT_PERIODS 10 // An address that has not answered so many times is dropped
+#define CONTACT_PERIODS 10 // An address that has not answered this many times is dropped
 #define JOIN_PERIODS 20    // So is a cluster whose members do not answer
 
 //  ------------------------------------------------------------------------------------------------

@@ -1,5 +1,5 @@
 //  replica_floor: decides the cluster's min_sync, the floor below which no CP map acknowledges a write
-//  (replication 5, rule 13). It rises by itself, but only an operator's action lowers it, never a failure.
+//  (replication 5, rule 13). It rises automatically, but only an operator's action lowers it, never a failure.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef REPLICA_FLOOR_H_INCLUDED
 #define REPLICA_FLOOR_H_INCLUDED

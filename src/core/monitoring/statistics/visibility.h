@@ -21,7 +21,7 @@ bool
 visibility_restricts (stats_table_id_t which);
 
 //  True if a row that is not visible stays in the table without its names, because its numbers matter to
-//  whoever monitors the cluster. Other such rows are left out.
+//  a user who monitors the cluster. Other such rows are left out.
 bool
 visibility_keeps_rows (stats_table_id_t which);
 
