@@ -76,7 +76,7 @@ def check_recovered(node: Node) -> None:
 
 
 def revert(node: Node) -> None:
-    """Follows the steps in doc/reference/upgrading.md."""
+    """Follows the steps in doc/upgrading.md."""
     saved = run(node, "dump").stdout
     run(node, "destroy", "--yes")
     run(node, "map", "revert", "default")

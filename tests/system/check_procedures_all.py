@@ -72,9 +72,9 @@ DESTRUCTIVE: list[Step] = [
 IN_SCENARIOS = {"Before you start", "Setting up three machines", "Restarting", "The data directory",
                 "Enabling authentication on a running cluster"}
 NOT_PROCEDURES = {"Audit log", "Threat model", "Ports", "Sizing", "What is saved", "Requirements", "Checking disk status",
-                  "Native clients"}
-#  These need Kubernetes, or a release from before kept entries. See check_kubernetes_life_cycle.py and tests/release.
-TESTED_ELSEWHERE = {"Containers and Kubernetes", "Notes for each release"}
+                  "What monitoring reveals", "Native clients"}
+#  These need Kubernetes or an earlier release. See check_kubernetes_life_cycle.py, check_hidden_entries.py and tests/release.
+TESTED_ELSEWHERE = {"Containers and Kubernetes", "From 0.7", "From 0.6 or earlier", "Recovering hidden entries"}
 
 
 def check_coverage() -> None:
