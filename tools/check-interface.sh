@@ -55,7 +55,8 @@ list ()
         | tr ';{}' '\n\n\n' | sed -n 's/.*ZGRID_EXPORT *//; /^ *[a-z].*zgrid_[a-z0-9_]* (.*)/p' \
         | sed 's/^ */FUNCTION /; s/ *$//; / = /d'
     for program in zgrid zgridd zgrid-bench; do
-        "./$program" --help | grep -oE -- '--[a-z][a-z0-9-]*' | sed "s/^/FLAG $program /"
+        if [ $program = zgrid ]; then ./zgrid help all; else "./$program" --help; fi \
+            | grep -oE -- '--[a-z][a-z0-9-]*' | sed "s/^/FLAG $program /"
     done
     #  The commands of the tool, and the flags that each of them accepts
     for command in $(./zgrid complete 'zgrid ' | cut -f 1); do

@@ -240,7 +240,7 @@ def check_contexts(files):
 
 
 def check_all_are_tested():
-    text = subprocess.run([os.path.join(BUILD, "zgrid"), "--help"], capture_output=True, text=True, check=True).stdout
+    text = subprocess.run([os.path.join(BUILD, "zgrid"), "help", "all"], capture_output=True, text=True, check=True).stdout
     section = next(part for part in text.split("\n\n") if re.search(r"^  rebalance ", part, re.M))
     missing = set(re.findall(r"^  ([a-z]+) ", section, re.M)) - TESTED
     check(not missing, "these administrative commands are not run twice: %s" % sorted(missing))

@@ -66,15 +66,25 @@ class Terminal:
         os.waitpid(self.pid, 0)
 
 
+def check_short_help():
+    """The first screen fits 80 columns without wrapping, is a part of the full list, and leads to it."""
+    short, full = tool("--help"), tool("help", "all")
+    assert short == tool("help") == tool("-h") and "`zgrid help all`" in short, short
+    assert len(short.splitlines()) <= 42 and max(map(len, short.splitlines())) <= 80, short
+    common, every = (dict(re.findall(r"^  ([a-z]+) +([A-Z].*)", text, re.M)) for text in (short, full))
+    assert {"get", "put", "status", "check", "backup"} <= common.keys() and common.items() < every.items(), short
+    assert "--server" in short and "--timeout" not in short and "--timeout" in full and "Exit status:" in full
+    assert offers("zgrid help a") == ["all"]
+
+
 def check_help():
     said = tool("help", "put")
     assert said.startswith("usage: zgrid put KEY VALUE") and "--ttl TIME" in said and "Store a value." in said, said
     assert tool("put", "--help") == said
     said = tool("help", "map")
     assert "usage: zgrid map create MAP" in said and "\n       zgrid map list [--all]\n" in said, said
-    assert tool("help") == tool("--help")
     tool("help", "nonsense", code=2)
-    overview = tool("--help")
+    overview = tool("help", "all")
     described = re.findall(r"^  ([a-z]+) +[A-Z]", overview.partition("Commands:")[2], re.M)
     assert described == offers("zgrid ") and "\n Locks\n" in overview, overview
     for text in [overview] + [tool("help", command) for command in described]:
@@ -96,7 +106,7 @@ def offers(line, *words):
 
 def check_complete(endpoint):
     """Every command and option that there is, and what a server knows."""
-    every = re.findall(r"^  ([a-z]+)", tool("--help").partition("Commands:")[2], re.M)
+    every = re.findall(r"^  ([a-z]+)", tool("help", "all").partition("Commands:")[2], re.M)
     assert offers("zgrid ") == every, every
     assert offers("zgrid me") == ["members"]
     assert offers("zgrid put a b --n") == ["--nx"] and "--fence" in offers("/usr/bin/zgrid put a b --")
@@ -230,6 +240,7 @@ def main():
         endpoint = server.stdout.readline().split()[1].partition("=")[2]
         for name in "session:eu", "session:us", "words":
             tool("-s", endpoint, "--map", name, "put", "a", "apple")
+        check_short_help()
         check_help()
         check_complete(endpoint)
         check_bash(endpoint)

@@ -92,6 +92,8 @@ def try_tables(node):
             check(max(map(width_of, shown.splitlines())) <= columns, "%s exceeds %d columns:\n%s" % (line, columns, shown))
             check(not any(danger in shown for danger in DANGEROUS), "%s shows %r" % (line, shown))
         check(on_terminal(node, "map", "list", columns=columns).count("語") == 40, "wrapping loses text")
+    check(on_terminal(node, "--help", columns=80).splitlines() == piped(node, "--help").decode().splitlines(),
+          "the short help wraps at 80 columns")
     check("ID" in on_terminal(node, "members", columns=60).partition("use a pipe")[2], "a column is hidden silently")
     check(len(set(map(width_of, on_terminal(node, "stats", "maps").splitlines()))) == 1, "columns are not aligned")
 

@@ -585,7 +585,7 @@ s_check_and_restore (restore_t *self)
 
 COMMAND (restore, HELP_MAPS + 10, 0, 1,
          "DIR [--map MAP [--merge]] [--allow-eviction] [--yes] | restore --abort",
-         "Restore a backup into an empty cluster, or one map into a cluster in use", .uses_map = true,
+         "Restore a backup into an empty cluster, or one map into a live one", .uses_map = true,
          .skips_kept = true, .selects_map = true, .is_long = true,
          .examples = "restore backups/monday --map users",
          OPTIONS (FLAG ("abort", s_options.abort, "Discard an incomplete restore"),

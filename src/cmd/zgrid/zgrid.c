@@ -83,9 +83,9 @@ s_parse_command (s_parser_t *self, const char *word)
     for (const tool_command_t *command = commands_list; command && !meant; command = command->next)
         meant = near_is (word, command->name) ? command->name : NULL;
     if (meant)
-        return tool_reject (self->tool, "no such command: %s; did you mean %s? See zgrid --help", word,
+        return tool_reject (self->tool, "no such command: %s; did you mean %s? See zgrid help all", word,
                             meant);
-    return tool_reject (self->tool, "no such command: %s; see zgrid --help", word);
+    return tool_reject (self->tool, "no such command: %s; see zgrid help all", word);
 }
 
 //  Parses the option at argv[*at], and advances *at if the next word is its value.

@@ -37,7 +37,7 @@ typedef struct {
 #define COUNT(to, ...) NUMBER ("count", "N", to, INT32_MAX, "a positive integer", __VA_ARGS__)
 #define WAIT(to, ...) TIME ("wait", to, INT32_MAX, "Stop waiting after this time", __VA_ARGS__)
 
-//  The sections of `zgrid --help`
+//  The sections of `zgrid help all`
 enum {
     HELP_SECTION_SIZE = 100,
     HELP_ENTRIES = 0, HELP_LOCKS = 100, HELP_ELECTIONS = 200, HELP_QUEUES = 300, HELP_MAPS = 400,
@@ -120,7 +120,7 @@ options_find_anywhere (const tool_command_t *command, const char *name);
 int
 options_index (const char *list, const char *word);
 
-//  help.c: prints the help of a command, or the overview for NULL.
+//  help.c: prints the help of a command, or the overview of the common commands for NULL.
 void
 help_print (const tool_command_t *command);
 
