@@ -73,7 +73,7 @@ typedef struct {
     uint8_t seed[HASH_SEED_SIZE];   // Until a view has the cluster's
     //  Statistics beside stat.def (op_stats.h); NULL: none. Copied
     const op_stats_config_t *op_stats;
-    bool tracks_queues; // For statistics, and so that an export finds queues that have only delayed jobs
+    bool tracks_queues; // op_stats needs it, and so do exports of queues that have only delayed jobs
     storage_scripts_t scripts;
 } storage_config_t;
 

@@ -26,6 +26,9 @@ s_note (void *arg, const finding_t *finding)
     (void) arg;
     s_found[finding->kind]++;
     s_last[finding->kind] = *finding;
+    static char zone[sizeof s_view->members->zone]; // The finding points into a view that is freed
+    if (finding->kind == FINDING_ZONE_FLOOR)
+        s_last[finding->kind].map = memcpy (zone, finding->map, sizeof zone);
 }
 
 //  Members n1… of ids 1…, all of them voters; each partition has copies on `copies` of them.

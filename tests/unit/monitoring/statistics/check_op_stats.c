@@ -25,6 +25,7 @@ s_open (uint32_t actors, uint32_t partitions)
     op_stats_config_t op_stats = { .clock = s_clock, .sampling = 1, .slow = 1000000 };
     storage_config_t config = rig_config (actors, partitions);
     config.op_stats = &op_stats;
+    config.tracks_queues = true;
     s_time = s_step = 0;
     ck_assert (rig_open_with (&s_rig, &config, NULL));
 }
@@ -443,6 +444,7 @@ TEST (samples_stand_for_all_records)
     op_stats_config_t op_stats = { .clock = s_clock, .sampling = 10 };
     storage_config_t config = rig_config (1, 7);
     config.op_stats = &op_stats;
+    config.tracks_queues = true;
     ck_assert (rig_open_with (&s_rig, &config, NULL));
     for (int at = 0; at < 20000; at++)
         s_do (OP_GET, "m", "a");
