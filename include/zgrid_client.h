@@ -181,7 +181,7 @@ zgrid_client_set_quiet (zgrid_client_t *self, bool is_quiet);
 //  Consistency of a GET.
 typedef enum {
     ZGRID_READ_LEASE = 0,   // From the owner: never older than the last acknowledged write
-    ZGRID_READ_CONFIRM = 1, // The same, after the owner has checked with the other copies: slower
+    ZGRID_READ_CONFIRM = 1, // The same, and asks the voters even with cluster.read=lease
     ZGRID_READ_STALE = 2    // From any copy, even if the owner is down; may be outdated
 } zgrid_read_t;
 

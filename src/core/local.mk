@@ -175,6 +175,7 @@ libzgrid_core_la_SOURCES += \
     src/core/storage/commit/barrier.c src/core/storage/commit/fence_expiry.c src/core/storage/commit/held_replies.c \
     src/core/storage/commit/intents.c src/core/storage/commit/log_journal.c src/core/storage/commit/min_sync.c \
     src/core/storage/commit/replica_intents.c src/core/storage/commit/replica_lock.c \
+    src/core/storage/commit/read_quorum.c \
     src/core/storage/commit/replicated_log.c src/core/storage/commit/write_set.c \
     src/core/storage/companions/companion_due.c src/core/storage/companions/draft.c \
     src/core/storage/companions/job_lease.c src/core/storage/companions/past_versions.c \

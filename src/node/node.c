@@ -112,7 +112,9 @@ s_make_storage (zgrid_node_t *self, uint32_t index, const uint8_t *seed)
     if (node_has_gateway (self)) // A node that runs no scripts for Redis clients runs none for anyone
         config.scripts = primary_script_functions (&self->script_config);
     config.node_barrier = &self->barrier;
-    config.confirms_reads = strcmp (node_text (self, SETTING_cluster_read), "confirm") == 0;
+    config.reads = strcmp (node_text (self, SETTING_cluster_read), "lease") == 0   ? READS_LEASED
+                   : settings_is_configured (self->settings, SETTING_cluster_read) ? READS_CONFIRMED
+                                                                                   : READS_DEFAULT;
     config.durable = (uint8_t) node_durable (self);
     config.member = node_has_disk (self) && node_has_peers (self);
     config.returns = self->disk.member;

@@ -1,6 +1,6 @@
 #!/usr/bin/python3 -B
-"""check_redis_confirm: with cluster.read=confirm, a primary that has its lease answers no read by any route until the other
-replica confirms it. A primary without that setting answers the same reads.
+"""check_redis_confirm: a primary that has its lease answers no read by any route until another voter confirms it. It does
+not need the other replica. A primary with cluster.read=lease answers the same reads alone.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -49,26 +49,30 @@ def expect(client, commands, expected):
 
 
 def scenario():
-    #  The paused replica must stay in sync for as long as the test needs.
-    sets = {"cluster.detection": 30000, "cluster.slow_wait": 0, "gateway.deadline": 30000}
+    #  Paused members must stay in sync, and leases valid, for as long as the test needs.
+    sets = {"cluster.detection": 30000, "cluster.lease": 30000, "cluster.slow_wait": 0, "gateway.deadline": 30000}
     with SecuredSite(sets=sets) as site, contextlib.ExitStack() as stack:
-        site.begin("n1", "--set", "cluster.read=confirm")
+        site.begin("n2", "--set", "cluster.read=lease")
         site.serve()
         table = site.newest()["table"]
         confirmed, leased = fill(site, table, "n1"), fill(site, table, "n2")
-        clients = {stack.enter_context(servers.log_in(site, site.nodes[name])): read for name in ("n1", "n2") for read in READS}
+        clients = {stack.enter_context(servers.log_in(site, site.nodes["n1"])): read for read in READS}
         control = stack.enter_context(servers.log_in(site, site.nodes["n2"]))
+        site.nodes["n2"].pause()
         site.nodes["n3"].pause()
         for client, (commands, _) in clients.items():
             send(client, commands, confirmed)
+        ready = select.select([client.socket for client in clients], [], [], 0.2)[0]
+        check(not ready, "not confirmed: %r" % [read[0] for client, read in clients.items() if client.socket in ready])
+        site.nodes["n2"].resume()
+        for client, read in clients.items():
+            expect(client, *read)
+        site.nodes["n1"].pause()
         for commands, expected in READS:
             send(control, commands, leased)
             expect(control, commands, expected)
-        ready = select.select([client.socket for client in clients], [], [], 0.2)[0]
-        check(not ready, "not confirmed: %r" % [read[0] for client, read in clients.items() if client.socket in ready])
+        site.nodes["n1"].resume()
         site.nodes["n3"].resume()
-        for client, read in clients.items():
-            expect(client, *read)
         check(control.value("DBSIZE") == len(control.value("KEYS", "*")) == 12, "DBSIZE or KEYS misses keys")
         site.tool("backup", site.path("backup"))
 

@@ -715,6 +715,7 @@ typedef enum { MODE_DEFAULT, MODE_SINGLE, MODE_SENTINEL } gateway_mode_t; // As 
 struct plan {
     ingredients_t ingredients;
     bool is_random; // The seed has made this plan, and not a scenario
+    bool trusts_leases; // cluster.read=lease on all members
     uint32_t slots, slots_max; // Machines at first; and those that may come later
     uint32_t copies;
     bool has_floor; // The cluster keeps its default min_sync. Otherwise a lone replica accepts writes

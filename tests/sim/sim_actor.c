@@ -577,38 +577,48 @@ actor_on_item (sim_t *sim, event_t *event)
 //  ------------------------------------------------------------------------------------------------
 //  Life
 
+static read_rule_t
+s_read_rule (const process_t *process)
+{
+    static const read_rule_t rules[] = { READS_DEFAULT, READS_CONFIRMED, READS_LEASED };
+    sim_t *sim = process->sim;
+    if (sim->plan.trusts_leases || config_value_at (sim, CONFIG_cluster_read, process->slot))
+        return READS_LEASED;
+    //  Confirmed reads hide mistakes in leases, so many schedules have to do without them.
+    return rules[sim->plan.is_random ? sim->seed % 3 : 0];
+}
+
 void
 actor_start (actor_t *self, process_t *process, uint32_t index, bool returns, const uint64_t *sound_to)
 {
     const plan_t *plan = &process->sim->plan;
     self->process = process;
     self->index = index;
-    storage_config_t config = {
-        .index = index,
-        .actors = process->actors_count,
-        .partitions = plan->partitions,
-        .maps_max = 64,
-        .key_max = 1000,
-        .value_max = 1000000,
-        .memory_limit = plan->memory_limit,
-        .batch_max = 1000,
-        .log_records = plan->log_records,
-        .log_bytes = plan->log_bytes,
-        .resend = 40,
-        .silence = plan->is_random || plan->partial ? plan->timing.detection : 450,
-        .confirms_reads = config_value_at (process->sim, CONFIG_cluster_read, process->slot),
-        .slow_wait = plan->slow_wait,
-        .move_bytes = plan->move_bytes,
-        .history_bytes = plan->history_bytes,
-        .ap_grace = 3600000,
-        .ap_round = config_value_at (process->sim, CONFIG_storage_ap_round, process->slot),
-        .durable = !process->disk                                ? DURABLE_NOT
-                   : disk_is_later (process->sim, process->slot) ? DURABLE_LATER
-                                                                 : DURABLE_ALWAYS,
-        .member = process->disk != NULL,
-        .returns = returns,
-        .sound_to = sound_to
-    };
+    storage_config_t config = { .index = index,
+                                .actors = process->actors_count,
+                                .partitions = plan->partitions,
+                                .maps_max = 64,
+                                .key_max = 1000,
+                                .value_max = 1000000,
+                                .memory_limit = plan->memory_limit,
+                                .batch_max = 1000,
+                                .log_records = plan->log_records,
+                                .log_bytes = plan->log_bytes,
+                                .resend = 40,
+                                .silence = plan->is_random || plan->partial ? plan->timing.detection : 450,
+                                .reads = s_read_rule (process),
+                                .slow_wait = plan->slow_wait,
+                                .move_bytes = plan->move_bytes,
+                                .history_bytes = plan->history_bytes,
+                                .ap_grace = 3600000,
+                                .ap_round = config_value_at (process->sim, CONFIG_storage_ap_round,
+                                                             process->slot),
+                                .durable = !process->disk                                ? DURABLE_NOT
+                                           : disk_is_later (process->sim, process->slot) ? DURABLE_LATER
+                                                                                         : DURABLE_ALWAYS,
+                                .member = process->disk != NULL,
+                                .returns = returns,
+                                .sound_to = sound_to };
     config.jump_seed = hash_mix (hash_mix (process->sim->seed) + process->index) | 1;
     if (returns)
         memcpy (config.seed, disk_seed (process->disk), sizeof config.seed);

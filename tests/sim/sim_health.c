@@ -16,6 +16,7 @@
 #include "sim_trouble.h"
 #include "cluster/health/alarm.h"
 #include "protocol/status.h"
+#include "storage/replication/replica.h"
 
 #define S_STEP SIM_SECOND
 #define S_PATIENCE (30 * SIM_SECOND)
@@ -23,15 +24,18 @@
 #define S_RETRIES (10 * SIM_SECOND) // A check may see the end of an outage this long before all clients do
 #define S_LASTING (S_PATIENCE + S_RETRIES)
 
-enum { S_READ, S_WRITE, S_PROBES };
+enum { S_READ, S_WRITE, S_COMMIT, S_PROBES };
 
 //  Schedules run one after the other, so one state is enough.
 static struct {
     uint64_t served_at[SIM_PARTITIONS_MAX][S_PROBES];
-    uint64_t denied_at; // When a check first said healthy during the current outage, or 0
-    bool formed;        // All members have joined, and the partitions are spread over them
-    uint32_t turn;      // The machine that is asked next
-    process_t *asked;   // The member whose survey is running, or NULL
+    struct {
+        uint64_t epoch, seq;
+    } entries[SIM_PARTITIONS_MAX]; // The last that a probe has appended
+    uint64_t denied_at;            // When a check first said healthy during the current outage, or 0
+    bool formed;                   // All members have joined, and the partitions are spread over them
+    uint32_t turn;                 // The machine that is asked next
+    process_t *asked;              // The member whose survey is running, or NULL
     uint64_t survey, asked_at;
     struct {
         stall_timer_t timers[SIM_ACTORS_MAX];
@@ -42,14 +46,42 @@ static struct {
 //  ------------------------------------------------------------------------------------------------
 //  Availability
 
-//  Neither request changes data, which would confuse the other judges. The read needs a commit, and the
-//  delete of a missing key meets everything that rejects writes, except for the configured limits.
+//  Other workloads can keep a tiny log full, so that an unlucky client gets BUSY every time.
+static bool
+s_may_starve (const sim_t *sim)
+{
+    return sim->plan.log_records || sim->plan.log_bytes;
+}
+
+//  Appends an empty log entry, and notes whether the previous one was committed.
+static void
+s_probe_commit (sim_t *sim, const process_t *primary, uint32_t partition)
+{
+    storage_t *storage = primary->actors[partition % primary->actors_count].storage;
+    partition_t *part = replica_find (storage, partition);
+    auto entry = &s_state.entries[partition];
+    if (!process_is_up (primary) || !replica_serves (storage, part) || storage->logs.halt)
+        return;
+    bool is_full = replica_full (storage, part);
+    if (!primary_logs_writes (&part->primary) || (is_full && s_may_starve (sim))
+        || (entry->epoch && entry->epoch <= part->epoch && part->commit >= entry->seq))
+        s_state.served_at[partition][S_COMMIT] = sim->now;
+    else if (entry->epoch == part->epoch)
+        return;
+    entry->epoch = 0;
+    if (s_state.served_at[partition][S_COMMIT] < sim->now && !is_full && replica_append (storage, part, NULL))
+        *entry = (typeof (*entry)) { part->epoch, part->sequence };
+}
+
+//  No probe changes data, which would confuse the other judges. The read needs the voters, and the delete of
+//  a missing key meets everything that rejects writes, except for the configured limits.
 static void
 s_probe (sim_t *sim, const view_t *view, uint32_t partition)
 {
     const process_t *primary = process_of (sim, view->parts[partition].primary);
     if (!primary || !primary->alive || !primary->actors_count)
         return;
+    s_probe_commit (sim, primary, partition);
     char name[TOOL_KEY_MAX];
     tool_key (sim, "probe", partition, name);
     const bytes_t map = bytes_str ("probes"), key = bytes_str (name);
@@ -65,13 +97,6 @@ s_probe (sim_t *sim, const view_t *view, uint32_t partition)
     event->route = (route_t) { .client = SIM_HEALTH_CLIENT, .via = SIM_NOBODY, .mark = partition };
     sim_at (sim, sim->now, event);
     buf_clear (&body);
-}
-
-//  Other workloads can keep a tiny log full, so that an unlucky client gets BUSY every time.
-static bool
-s_may_starve (const sim_t *sim)
-{
-    return sim->plan.log_records || sim->plan.log_bytes;
 }
 
 void
@@ -93,7 +118,7 @@ static uint64_t
 s_served_at (uint32_t partition)
 {
     const uint64_t *times = s_state.served_at[partition];
-    return times[S_READ] < times[S_WRITE] ? times[S_READ] : times[S_WRITE];
+    return sooner (sooner (times[S_READ], times[S_WRITE]), times[S_COMMIT]);
 }
 
 //  Returns a partition that has failed its probes for too long, or has kept a client waiting for one of its

@@ -10,6 +10,7 @@
 #include "sim_fences.h"
 #include "sim_idle.h"
 #include "sim_limits.h"
+#include "sim_reads.h"
 #include "sim_settings.h"
 #include "sim_stalls.h"
 #include "sim_verify.h"
@@ -131,34 +132,6 @@ s_heartbeat_tag (sim_t *sim, char *why, size_t size)
         snprintf (why, size, "the answers to this process have not renewed its lease");
 }
 
-//  The status of a GET of any key of the partition, asked at once, and settled some milliseconds later.
-static unsigned
-s_get (actor_t *actor, uint32_t partition, uint64_t late)
-{
-    process_t *process = actor->process;
-    buf_t request = BUF_INIT, out = BUF_INIT;
-    sim_client_t client = { .index = 0 };
-    script_begin (process->sim, &client);
-    while (client.own.partition != partition)
-        script_begin (process->sim, &client);
-    bytes_t key = bytes_str (client.own.keys[0]);
-    wire_begin (&request);
-    wire_request (&request, 1, OP_GET, bytes_str ("map"), &key, NULL, NULL);
-    wire_begin (&out);
-    request_batch_t batch = { .moment = { .now = process_local (process) }, .body_size = request.size };
-    bool good = wire_open (buf_bytes (&request), &batch.reader);
-    bool more = storage_batch (actor->storage, &batch, &out, 1 << 20);
-    assert (good && !more);
-    storage_verdict_t verdict = storage_settle (actor->storage, &batch, &out, process_local (process) + late);
-    reply_t reply = { .status = UINT32_MAX };
-    mp_reader_t reader;
-    if (verdict == STORAGE_SEND && wire_open (buf_bytes (&out), &reader))
-        wire_next_reply (&reader, &reply);
-    buf_clear (&request);
-    buf_clear (&out);
-    return reply.status;
-}
-
 //  Replication 4: the beacon has renewed the lease in a generation of which the storage actor has not
 //  heard: it may be a primary no more.
 static void
@@ -169,9 +142,9 @@ s_lease_view (sim_t *sim, char *why, size_t size)
     actor_t *actor = &process->actors[0];
     uint64_t generation = view_member (check_newest (sim), process->id)->generation;
     lease_set (&process->lease, process_local (process) + 1000, generation);
-    unsigned before = s_get (actor, 0, 0);
+    unsigned before = reads_get (actor, 0, 0);
     lease_set (&process->lease, process_local (process) + 1000, generation + 1);
-    unsigned after = s_get (actor, 0, 0);
+    unsigned after = reads_get (actor, 0, 0);
     if (before != ZGRID_NOTFOUND)
         snprintf (why, size, "under a lease a read is answered %s", status_name ((int) before));
     else if (after != ZGRID_TRYAGAIN)
@@ -187,7 +160,7 @@ s_lease_after (sim_t *sim, char *why, size_t size)
     process_t *process = process_of (sim, part->primary);
     uint64_t generation = view_member (check_newest (sim), process->id)->generation;
     lease_set (&process->lease, process_local (process) + 50, generation);
-    unsigned status = s_get (&process->actors[0], 0, 100);
+    unsigned status = reads_get (&process->actors[0], 0, 100);
     if (status != ZGRID_TRYAGAIN)
         snprintf (why, size, "a read whose lease has ended meanwhile is answered %s",
                   status_name ((int) status));
@@ -200,7 +173,7 @@ s_read_confirm (sim_t *sim, char *why, size_t size)
     process_t *process = process_of (sim, check_newest (sim)->parts[0].primary);
     lease_set (&process->lease, process_local (process) + 500,
                view_member (check_newest (sim), process->id)->generation);
-    if (s_get (&process->actors[0], 0, 0) != UINT32_MAX)
+    if (reads_get (&process->actors[0], 0, 0) != UINT32_MAX)
         snprintf (why, size, "a read after the read lease does not wait for the backups");
 }
 
@@ -290,6 +263,10 @@ static const struct {
                     { "part_withdrawn", scenario_part_withdrawn, true },
                     { "backup_stall", scenario_backup_stall, true },
                     { "read_confirm", s_read_confirm, true },
+                    { "read_quorum", scenario_stopped_clock, false },
+                    { "read_standing", scenario_stopped_clock, true },
+                    { "read_question", scenario_read_question, false },
+                    { "read_heartbeat", scenario_read_heartbeat, false },
                     { "renewal_restart", s_renewal_restart, true },
                     { "renewal_voters", s_renewal_voters, true } };
 
@@ -307,10 +284,12 @@ scenario_run (const char *rule, char *why, size_t size)
     why[0] = 0;
     quiet_plan (&sim, 3);
     sim.plan.disks = s_scenarios[at].disks;
+    s_scenario_fn *run = s_scenarios[at].run;
+    sim.plan.trusts_leases = run == s_lease_view || run == s_lease_after || run == s_read_confirm;
     quiet_start (&sim);
     if (quiet_settle (&sim, why, size)) {
         why[0] = 0;
-        s_scenarios[at].run (&sim, why, size);
+        run (&sim, why, size);
     }
     quiet_tear_down (&sim);
     return true;

@@ -205,6 +205,7 @@ CORE_TESTS += tests/unit/storage/commit/check_barrier
 CORE_TESTS += tests/unit/storage/commit/check_fence_expiry
 CORE_TESTS += tests/unit/storage/commit/check_min_sync
 CORE_TESTS += tests/unit/storage/companions/check_past_versions
+CORE_TESTS += tests/unit/storage/commit/check_read_quorum
 CORE_TESTS += tests/unit/storage/commit/check_replica_intents
 CORE_TESTS += tests/unit/storage/commit/check_write_set
 

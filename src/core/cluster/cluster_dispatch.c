@@ -161,6 +161,11 @@ cluster_submit (cluster_t *self, peer_type_t what, const request_msg_t *request,
         slow_members_report (self, request->node, (link_kind_t) cause, summary);
         return;
     }
+    if (what == PEER_HB) { // Reads are waiting for it (storage/commit/read_quorum.h)
+        if (self->now > self->sent_at)
+            heartbeat_tick (self);
+        return;
+    }
     if (what == PEER_STAY) {
         diverged_members_note (self);
         return;

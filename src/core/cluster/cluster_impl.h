@@ -816,6 +816,9 @@ cluster_handler_fn heartbeat_on_hb, heartbeat_on_hb_ack, heartbeat_on_publish, h
     heartbeat_on_fetch;
 void
     heartbeat_tick (cluster_t *self);
+//  Lets the storage actors confirm reads in this voter's name. Must be called before an acceptance counts.
+void
+    heartbeat_share_standing (cluster_t *self);
 //  Makes a committed state the known one. False: older, or without memory.
 bool
     heartbeat_learn (cluster_t *self, edition_t *edition);

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "storage/writes/command_buffers.h"
 #include "storage/feeds/poll_wait.h"
+#include "storage/commit/read_quorum.h"
 #include "storage/commit/replicated_log.h"
 #include "monitoring/statistics/stats.h"
 #include "storage.h"
@@ -48,5 +49,6 @@ storage_resume (storage_t *self, uint64_t now)
     if (parking_is_empty (self))
         return UINT64_MAX;
     uint64_t refresh = self->waiting[WAIT_CHANGES] ? poll_wait_refresh (self, now) : UINT64_MAX;
-    return sooner (refresh, parking_turn (self, replica_lease (self, now), now));
+    uint64_t next = sooner (refresh, parking_turn (self, replica_lease (self, now), now));
+    return read_quorum_must_ask (self) ? 0 : next;
 }

@@ -30,7 +30,6 @@ struct storage_reader {
     epoch_place_t *place;
     storage_t *storage; // Any of them, for what they have in common
     const lease_t *lease;
-    bool confirms_reads;
     uint64_t (*now) (void);
     size_t size_max;
     uint32_t partitions;
@@ -53,7 +52,6 @@ storage_reader_new (storage_t *const *storages, uint32_t actors, uint32_t partit
     self->place = &epochs->places[place];
     self->storage = storages[0];
     self->lease = self->storage->lease;
-    self->confirms_reads = self->storage->config.confirms_reads;
     self->now = now;
     self->size_max = SIZE_MAX;
     self->partitions = partitions;
@@ -132,8 +130,8 @@ s_locate (storage_reader_t *self, bytes_t key)
     s_spot_t spot = { .word = read_guard_begin (part->guard),
                       .guard = part->guard,
                       .storage = part->storage };
-    if (!spot.word)
-        return spot;
+    if (!spot.word || atomic_load_explicit (&part->storage->confirms_reads, memory_order_acquire))
+        return (s_spot_t) { .word = 0 };
     //  The secret came with the first view, before any read guard was valid
     spot.hash = hash_key (&part->storage->secret, key);
     if (read_guard_is_locked (spot.guard, read_guard_bit (spot.hash)))
@@ -229,7 +227,7 @@ S_STEP bool
 s_lease_valid (const storage_reader_t *self, uint64_t generation)
 {
     return !self->lease || lease_is_forever (self->lease, generation)
-           || (!self->confirms_reads && lease_covers_reads (self->lease, generation, self->now ()));
+           || lease_covers_reads (self->lease, generation, self->now ());
 }
 
 void

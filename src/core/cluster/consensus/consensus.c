@@ -207,6 +207,7 @@ s_set_accepted (cluster_t *self, edition_t *edition)
     reg->accepted = edition;
     reg->accepted_version = edition->view->version;
     reg->unkept = true;
+    heartbeat_share_standing (self);
 }
 
 //  Proposes the accepted state again, under this node's ballot.

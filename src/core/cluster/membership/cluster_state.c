@@ -107,6 +107,7 @@ cluster_end (cluster_t *self, cluster_state_t state, const char *why)
     self->state = state;
     snprintf (self->why, sizeof self->why, "%s", why);
     lease_set (self->lease, 0, 0);
+    atomic_store (&self->lease->standing, 0);
     self->leased_until = 0;
     if (self->reg.role != CONSENSUS_IDLE)
         consensus_step_down (self);

@@ -39,7 +39,7 @@ s_renew (cluster_t *self)
 {
     const view_t *view = self->known->view;
     const member_t *member = heartbeat_self (self);
-    uint64_t until = 0;
+    uint64_t until = 0, sent_at = 0;
     node_id_t voters[2 * VIEW_VOTERS_MAX];
     size_t count = self->listed ? view_voters (view, voters) : 0;
     if (view->members_count == 1 && count == 1 && voters[0] == self->id)
@@ -52,11 +52,14 @@ s_renew (cluster_t *self)
             continue;
         uint64_t lease = self->config.timing.lease;
         uint64_t end = renewed.since + lease - lease_margin (lease);
-        if (end > until)
+        if (end > until) {
             until = end;
+            sent_at = renewed.since;
+        }
     }
     self->leased_until = until;
     lease_set (self->lease, until, member ? member->generation : 0);
+    lease_set_renewed_from (self->lease, sent_at, member ? member->generation : 0);
     if (self->listed)
         lease_postpone_isolation (self->lease, until, self->config.timing.lease, self->now);
 }
@@ -415,6 +418,13 @@ s_acknowledges (const cluster_t *self, node_id_t id, uint64_t generation)
            && HOLDS (generation, member->generation == generation);
 }
 
+void
+heartbeat_share_standing (cluster_t *self)
+{
+    bool votes = consensus_votes (self) && !consensus_abstains (self);
+    atomic_store (&self->lease->standing, votes ? view_standing (self->reg.accepted->view) : 0);
+}
+
 node_id_t
 cluster_active_coordinator (const cluster_t *self)
 {
@@ -575,6 +585,7 @@ void
 heartbeat_tick (cluster_t *self)
 {
     const member_t *member = heartbeat_self (self);
+    heartbeat_share_standing (self);
     if (!member)
         return;
     self->sent_at = self->now;

@@ -10,6 +10,7 @@
 #include "base/text/utf8.h"
 #include "cluster/view/map_settings_text.h"
 #include "cluster/health/settings_report.h"
+#include "protocol/feature.h"
 
 #define S_NAMED_MAX 8 // Limits the findings that concern a single member
 #define S_WORD_MAX MAP_WORD_MAX
@@ -169,7 +170,9 @@ s_compare_all (const s_check_t *check)
 #undef SETTING
     };
     for (size_t at = 0; at < sizeof s_names / sizeof *s_names; at++)
-        if (s_names[at])
+        //  The previous release reports another default for cluster.read, which is in force until then.
+        if (s_names[at]
+            && (check->view->level >= FEATURE_READ_QUORUM || strcmp (s_names[at], "cluster.read") != 0))
             s_compare (check, s_names[at]);
 }
 

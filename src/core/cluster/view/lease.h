@@ -24,6 +24,8 @@ typedef struct {
     _Atomic uint64_t word;        // until (milliseconds of the boot clock) << 20 | generation
     _Atomic uint64_t isolated_at; // When the member becomes isolated unless the lease is renewed; 0: never
     _Atomic uint64_t read_word;   // Like `word`, for the read lease
+    _Atomic uint64_t sent_word;   // Like `word`, for when the heartbeat that renewed it was sent
+    _Atomic uint64_t standing;    // view_standing of this voter's accepted view; 0: it does not vote
     uint64_t read_gap;            // The next read lease ends this much earlier. Only the writer uses it
 } lease_t;
 
@@ -58,6 +60,8 @@ lease_init (lease_t *self)
 {
     atomic_store (&self->word, 0);
     atomic_store (&self->read_word, 0);
+    atomic_store (&self->sent_word, 0);
+    atomic_store (&self->standing, 0);
     self->read_gap = 0;
     atomic_store (&self->isolated_at, 0);
 }
@@ -71,6 +75,26 @@ lease_set (lease_t *self, uint64_t until, uint64_t generation)
     atomic_store_explicit (&self->word, until << LEASE_GENERATION_BITS | generation, memory_order_release);
     atomic_store_explicit (&self->read_word, read_until << LEASE_GENERATION_BITS | generation,
                            memory_order_release);
+}
+
+static inline void
+lease_set_renewed_from (lease_t *self, uint64_t sent_at, uint64_t generation)
+{
+    atomic_store (&self->sent_word, sent_at << LEASE_GENERATION_BITS | (generation & LEASE_GENERATION_MASK));
+}
+
+//  Returns when the newest heartbeat of that generation that a quorum has acknowledged was sent, or 0.
+static inline uint64_t
+lease_renewed_from (const lease_t *self, uint64_t generation)
+{
+    uint64_t word = atomic_load (&((lease_t *) (uintptr_t) self)->sent_word);
+    return (word ^ generation) & LEASE_GENERATION_MASK ? 0 : word >> LEASE_GENERATION_BITS;
+}
+
+static inline uint64_t
+lease_standing (const lease_t *self)
+{
+    return atomic_load (&((lease_t *) (uintptr_t) self)->standing);
 }
 
 static inline bool

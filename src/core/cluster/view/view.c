@@ -4,6 +4,7 @@
 
 #include <sys/param.h>
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "protocol/feature.h"
 #include "protocol/wire.h"
@@ -149,6 +150,16 @@ view_quorum (const view_t *self, view_has_fn *has, const void *arg)
     return s_majority (self->voters, self->voters_count, has, arg)
            && (self->voters_new_count == 0
                || s_majority (self->voters_new, self->voters_new_count, has, arg));
+}
+
+uint64_t
+view_standing (const view_t *self)
+{
+    uint64_t digest = hash_mix (self->cluster + self->cfg);
+    for (const member_t *member = self->members; member < self->members + self->members_count; member++)
+        digest = hash_mix (hash_mix (hash_mix (digest + member->id) + member->generation)
+                           + (member->status == MEMBER_SUSPECT));
+    return digest | 1;
 }
 
 //  ------------------------------------------------------------------------------------------------

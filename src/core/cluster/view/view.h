@@ -368,6 +368,10 @@ typedef bool (view_has_fn) (const void *arg, node_id_t id);
 bool
     view_quorum (const view_t *self, view_has_fn *has, const void *arg);
 
+//  A digest, never 0, that changes with the voters, and whenever a member joins, is suspected or returns.
+uint64_t
+    view_standing (const view_t *self);
+
 //  The role of a node in a partition.
 typedef enum { ROLE_NONE, ROLE_PRIMARY, ROLE_BACKUP, ROLE_LEARNER } role_t;
 role_t

@@ -17,6 +17,7 @@ struct pending_reply {
     size_t bytes; // Size of this allocation
     uint64_t since;
     uint64_t records;
+    uint64_t question;
     unsigned tag;
     uint32_t item_count, waiting;
     uint32_t body_size;
@@ -144,6 +145,18 @@ pending_replies_settle (pending_reply_t *self, uint32_t item, pending_replies_st
         self->items[item].state = state;
     self->ready = true;
     return --self->waiting == 0;
+}
+
+void
+pending_replies_set_question (pending_reply_t *self, uint64_t question)
+{
+    self->question = question;
+}
+
+uint64_t
+pending_replies_question (const pending_reply_t *self, uint32_t item)
+{
+    return self->items[item].mark.confirms ? self->question : 0;
 }
 
 void

@@ -12,7 +12,7 @@ typedef struct {
     uint32_t offset, end; // Position in the message
     uint32_t partition;   // Local index
     uint8_t kind;         // reply_dep_kind_t
-    bool confirms; // A read that must be confirmed even under the read lease
+    bool confirms; // A read that the voters must confirm
     uint64_t id;          // Request id
     uint64_t seq;         // Log entry that must be committed before the reply may be sent; 0: none
 } reply_dep_t;
@@ -74,6 +74,13 @@ void
 //  Sets the state of an item that left its queue, unless it was given up before. True if it was the last.
 bool
     pending_replies_settle (pending_reply_t *self, uint32_t item, pending_replies_state_t state);
+
+//  Sets the question to the voters for the items whose mark has `confirms`.
+void
+    pending_replies_set_question (pending_reply_t *self, uint64_t question);
+//  Returns that question, or 0 if the item needs none.
+uint64_t
+    pending_replies_question (const pending_reply_t *self, uint32_t item);
 
 //  Makes the reply due whenever some of its records are ready, instead of when all are.
 void

@@ -47,13 +47,22 @@ replica_release (storage_t *self, pending_reply_t *reply)
     pending_replies_destroy (&self->replies.pending, reply);
 }
 
-//  Sets the state of the oldest waiting record and removes it from the queue.
+//  Removes the oldest waiting record from the queue, and sets its state. A read whose data is committed may
+//  still have to wait for the voters.
 static void
 s_settle (storage_t *self, waits_t *waits, pending_replies_state_t state)
 {
     wait_t wait = waits->waits[waits->first];
     waits->first = (waits->first + 1) & (waits->room - 1);
     waits->count--;
+    uint64_t question = pending_replies_question (wait.reply, wait.item);
+    if (state == PENDING_REPLIES_DONE && question > self->replies.confirmed) {
+        if (waits_reserve (&self->replies.unconfirmed, 1)) {
+            waits_add (&self->replies.unconfirmed, question, wait.reply, wait.item);
+            return;
+        }
+        state = PENDING_REPLIES_REPLACE;
+    }
     if (pending_replies_settle (wait.reply, wait.item, state))
         replica_release (self, wait.reply);
     else if (pending_replies_is_due (wait.reply))
@@ -98,4 +107,22 @@ replica_answer (storage_t *self, partition_t *part)
 {
     while (part->waits.count && part->waits.waits[part->waits.first].seq <= part->commit)
         s_settle (self, &part->waits, PENDING_REPLIES_DONE);
+}
+
+void
+replica_confirm_reads (storage_t *self, uint64_t question)
+{
+    waits_t *waits = &self->replies.unconfirmed;
+    if (question > self->replies.confirmed)
+        self->replies.confirmed = question;
+    while (waits->count && waits->waits[waits->first].seq <= question)
+        s_settle (self, waits, PENDING_REPLIES_DONE);
+}
+
+void
+replica_abandon_reads (storage_t *self)
+{
+    self->stats->withdrawn += self->replies.unconfirmed.count;
+    while (self->replies.unconfirmed.count)
+        s_settle (self, &self->replies.unconfirmed, PENDING_REPLIES_REPLACE);
 }

@@ -1,4 +1,4 @@
-//  held_replies: sends the replies that have waited for a commit.
+//  held_replies: sends the replies that have waited for a commit, or for the voters.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef HELD_REPLIES_H_INCLUDED
 #define HELD_REPLIES_H_INCLUDED
@@ -21,6 +21,12 @@ replica_answer (storage_t *self, partition_t *part);
 //  Fails all waiting replies of the partition: their outcome will not become known here.
 void
 replica_abandon (storage_t *self, partition_t *part);
+//  Releases the reads that waited for that question to the voters, or for an earlier one.
+void
+replica_confirm_reads (storage_t *self, uint64_t question);
+//  Replaces all reads that wait for the voters with TRYAGAIN.
+void
+replica_abandon_reads (storage_t *self);
 void
 replica_release (storage_t *self, pending_reply_t *reply);
 

@@ -37,12 +37,38 @@ typedef struct {
     void *watch_arg;
 } logs_t;
 
+//  A voter that confirms reads (commit/read_quorum.h).
+typedef struct {
+    node_id_t id;
+    uint32_t actor;    // The storage actor that is asked
+    bool can_answer;   // It is another member, has storage actors and is not SUSPECT
+    bool is_quick;     // It was among the first to answer, so it gets every question
+    uint64_t answered; // The newest question that it has answered
+} read_voter_t;
+
+//  The number of a question grows with the time of its reads, so a heartbeat can be compared with it.
+typedef struct {
+    uint64_t standing; // Of the view; 0 while this member is SUSPECT, which nobody may confirm
+    uint64_t wanted;   // The question that the newest read waits for
+    uint64_t asked;    // The newest one that was sent
+    uint64_t repeat_at, asked_all_at, heartbeat_at;
+    bool is_late;         // The quick voters have not answered in time
+    bool needs_heartbeat; // Too few voters can answer
+    uint32_t voters_count;
+    read_voter_t voters[2 * VIEW_VOTERS_MAX];
+    buf_t message; // Scratch buffer
+} read_quorum_t;
+
 //  Replies that depend on log entries. A mark says which entry one reply has to wait for.
 typedef struct {
     reply_dep_t *marks; // Of the message being executed
     bool *mark_waits;   // One for each mark
     uint32_t mark_count, mark_room;
     bool marks_lost; // There was no memory for a mark
+    uint64_t question; // That its reads wait for (commit/read_quorum.h); 0: none
+    uint64_t confirmed;  // The newest question that a majority of the voters has answered
+    waits_t unconfirmed; // The reads that wait only for their question, by its number
+    read_quorum_t quorum;
     pending_replies_t pending;
     bool has_ready; // See replica_send_ready_replies
     buf_t body;     // Scratch buffer for rebuilt replies

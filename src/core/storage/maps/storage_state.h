@@ -53,6 +53,7 @@ struct storage {
     _Atomic uint32_t clock;      // The stamp for an access,
     _Atomic uint64_t clock_tick; // and the boot clock at that time, in its ticks
     _Atomic bool ap_declared;    // There is a map in ap mode, whose entries only the actor reads
+    _Atomic bool confirms_reads; // Reads wait for the voters, so other threads must ask the actor
     read_guard_t *words;         // By local partition
     const lease_t *lease;        // NULL: there is no view, so no other member can be the owner
     //  Statistics

@@ -26,6 +26,10 @@ typedef struct {
 //  Whether changes go to the journal, and whether replies wait until they are on disk.
 typedef enum { DURABLE_NOT, DURABLE_LATER, DURABLE_ALWAYS } durable_t;
 
+//  Whether reads wait for the voters (commit/read_quorum.h). By default they do once the format level
+//  has a quick way to ask them.
+typedef enum { READS_LEASED, READS_DEFAULT, READS_CONFIRMED } read_rule_t;
+
 //  Executes RUN. Scripts belong to the Redis gateway, so it provides these functions
 //  (redis/primary_script.h).
 struct op_context;
@@ -54,7 +58,7 @@ typedef struct {
     uint64_t resend;         // Milliseconds until unacknowledged entries are sent again; 0: 40
     uint64_t silence;        // Milliseconds without progress after which a backup is removed; 0: 1,000
     uint64_t slow_wait;      // As in cluster_config_t; 0: waits for commits are not measured
-    bool confirms_reads; // The other replicas confirm every read, so that none relies on the lease
+    read_rule_t reads;
     uint64_t move_bytes;     // Bytes of one migration batch; 0: 256 KiB, which is also the maximum
     uint64_t history_bytes;  // For the changes of watched maps; 0: 64 MiB
     uint64_t ap_grace;       // Milliseconds that ap maps keep tombstones; 0: an hour

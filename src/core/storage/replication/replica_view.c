@@ -7,6 +7,7 @@
 #include "storage/limits/storage_limits.h"
 #include "storage/limits/storage_maps.h"
 #include "storage/commit/held_replies.h"
+#include "storage/commit/read_quorum.h"
 #include "storage/commit/log_journal.h"
 #include "storage/commit/replica_lock.h"
 #include "data/partition/session_id.h"
@@ -583,6 +584,7 @@ storage_set_view (storage_t *self, const view_t *view, uint64_t now)
                                            || me->generation != self->cluster.generation);
     self->cluster.generation = me ? me->generation : 0;
     self->cluster.restoring = copy->restoring;
+    read_quorum_follow_view (self, self->replication->was_suspected);
     replica_lock_check_timers (self); // The end of a restore changes fence_clock_due
     if (copy->agreed.detection) {
         self->config.silence = copy->agreed.detection;

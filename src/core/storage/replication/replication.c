@@ -8,6 +8,7 @@
 #include "storage/limits/storage_limits.h"
 #include "storage/commit/barrier.h"
 #include "storage/commit/held_replies.h"
+#include "storage/commit/read_quorum.h"
 #include "storage/commit/log_journal.h"
 #include "storage/commit/replica_lock.h"
 #include "monitoring/statistics/stats.h"
@@ -183,6 +184,9 @@ s_receive (storage_t *self, bytes_t body, bytes_t *relayed, uint64_t now)
                 continue;
             return s_refuse (self, "malformed probe or relayed message");
         }
+        if (valid && (type == PEER_CONFIRM || type == PEER_CONFIRMED)
+            && read_quorum_receive (self, head.from, &message))
+            continue;
         if (valid && verifier_handles (type) && verifier_receive (self, head.from, &message, now))
             continue;
         if (valid && contents_check_handles (type) && contents_check_receive (self, head.from, &message, now))
@@ -264,6 +268,7 @@ storage_flush (storage_t *self, uint64_t now)
         self->partitions[self->logs.dirty[at]].dirty = false;
     if (self->config.durable && count)
         replica_write (self, self->logs.dirty, count);
+    read_quorum_ask (self, now);
     if (self->cluster.alone)
         return;
     replica_apply_committed (self, self->logs.dirty, count, now);
@@ -333,7 +338,7 @@ storage_replicate (storage_t *self, uint64_t now)
         commit_stalls_tick (self, now);
         log_range_tick (self, now);
     }
-    ap = sooner (ap, verifier_tick (self, now));
+    ap = sooner (sooner (ap, verifier_tick (self, now)), read_quorum_tick (self, now));
     if (!self->cluster.waits && self->replies.pending.count) { // See replica_order_step
         replica_late (self, now);
         return ap < S_TICK_MS ? ap : S_TICK_MS;
@@ -399,6 +404,8 @@ replication_close (storage_t *self)
         replica_clear (self, &self->partitions[local]);
     if (self->partitions)
         waits_clear (&self->partitions[self->local_partitions].waits);
+    waits_clear (&self->replies.unconfirmed);
+    buf_clear (&self->replies.quorum.message);
     while (self->replies.pending.first)
         pending_replies_destroy (&self->replies.pending, self->replies.pending.first);
     for (uint32_t at = 0; at < self->replication->outbox_count; at++)

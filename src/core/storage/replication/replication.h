@@ -79,8 +79,8 @@ storage_moves (storage_t *self, struct migration_info *moves, size_t room);
 void
 storage_flush (storage_t *self, uint64_t now);
 
-//  The same, but entries that nobody waits for are gathered for a moment: the journal then gets one record
-//  for several of a partition. Returns the time of the next call; UINT64_MAX: nothing is left.
+//  The same as storage_flush, but entries that nobody waits for are gathered for a moment: the journal then
+//  gets one record for several of a partition. Returns the time of the next call, or UINT64_MAX.
 uint64_t
 storage_flush_soon (storage_t *self, uint64_t now);
 

@@ -3,12 +3,14 @@
 //  Each reply has a *mark*, which names the log entry that it depends on. A reply to a write waits until its
 //  entry is committed, and a reply to a read until everything that it saw is (replication 5, rule 4, and 6).
 //
-//  A read must also prove that no other member has become the primary. The read lease does that if it is
-//  still valid *after* the lookup. Otherwise the read is *late*: it waits for a new, empty log entry, which a
-//  backup that has taken over would not acknowledge.
+//  A read must also prove that no other member has become the primary. By default it waits for the voters
+//  (read_quorum.h), and with cluster.read=lease it trusts a read lease that is valid *after* the lookup.
+//  Without that lease the voters are not answering, and the read is *late*: it waits for a new, empty log
+//  entry, which a backup that has taken over would not acknowledge.
 //  SPDX-License-Identifier: MPL-2.0
 #include "storage/commit/barrier.h"
 #include "storage/commit/held_replies.h"
+#include "storage/commit/read_quorum.h"
 #include "monitoring/statistics/stats.h"
 #include "protocol/slot.h"
 #include "replica.h"
@@ -21,9 +23,7 @@ s_confirm_read (storage_t *self, reply_dep_t *mark, uint64_t now)
     partition_t *part = &self->partitions[mark->partition];
     if (!replica_lease (self, now))
         return false;
-    bool has_successor = part->primary.others_count || part->standby
-                         || part->primary.move.state == MOVE_JOINT;
-    if (HOLDS (read_confirm, replica_reads_locally (self, part, now)) && !(mark->confirms && has_successor))
+    if (HOLDS (read_confirm, replica_reads_locally (self, part, now)))
         return true;
     if (part->leading->confirmed_message != self->replication->late_messages) {
         bool commits = replica_serves (self, part) && primary_logs_writes (&part->primary) && !self->logs.halt
@@ -33,6 +33,7 @@ s_confirm_read (storage_t *self, reply_dep_t *mark, uint64_t now)
         part->leading->confirmed_message = self->replication->late_messages;
     }
     mark->seq = part->sequence;
+    mark->confirms = false;
     assert (mark->seq > part->commit); // I2: only an acknowledgement from after the lookup confirms the read
     return true;
 }
@@ -54,6 +55,7 @@ s_settle_late_reads (storage_t *self, buf_t *out, uint64_t now)
         if (mark->kind == REPLY_DEP_READ && !s_confirm_read (self, mark, now)) {
             wire_reply (body, mark->id, ZGRID_TRYAGAIN, value_nil (), 0, &meta);
             mark->seq = 0;
+            mark->confirms = false;
             self->stats->withdrawn++;
         } else
             buf_add (body, out->data + mark->offset, mark->end - mark->offset);
@@ -74,7 +76,7 @@ storage_answers (storage_t *self, mp_reader_t records, uint64_t now)
 {
     request_t request;
     self->cluster.now = now;
-    if (self->ap || (self->config.confirms_reads && !self->cluster.alone))
+    if (self->ap || (self->confirms_reads && !read_quorum_is_local (self)))
         return false;
     while (wire_next_request (&records, &request) == WIRE_RECORD) {
         if (request.op == OP_WITH)
@@ -103,7 +105,7 @@ storage_held_bytes (const storage_t *self)
 bool
 storage_has_unsent (const storage_t *self)
 {
-    return self->cluster.flushes && self->logs.dirty_count > 0;
+    return self->cluster.flushes && (self->logs.dirty_count > 0 || read_quorum_must_ask (self));
 }
 
 bool
@@ -124,17 +126,20 @@ storage_settle (storage_t *self, request_batch_t *batch, buf_t *out, uint64_t no
     }
     if (LEFT_OUT (lease_after))
         now = batch->moment.now;
-    if (!replica_read_lease (self, now) || self->config.confirms_reads || self->logs.halt)
+    if (!replica_read_lease (self, now))
         s_settle_late_reads (self, out, now);
-    bool any = false;
+    bool any = false, asks = false;
     for (uint32_t index = 0; index < self->replies.mark_count; index++) {
-        const reply_dep_t *mark = &self->replies.marks[index];
+        reply_dep_t *mark = &self->replies.marks[index];
         partition_t *part = &self->partitions[mark->partition];
         if (mark->seq > part->commit && part->primary.others_count == 0)
             replica_advance (self, part, now); // A single copy commits under its lease
-        self->replies.mark_waits[index] = mark->seq > part->commit;
+        mark->confirms = mark->confirms && (asks || !read_quorum_is_local (self));
+        asks = asks || mark->confirms;
+        self->replies.mark_waits[index] = mark->seq > part->commit || mark->confirms;
         any = any || self->replies.mark_waits[index];
     }
+    self->replies.question = asks ? read_quorum_next_question (self, now) : 0;
     return any ? STORAGE_WAIT : STORAGE_SEND;
 }
 
@@ -150,6 +155,7 @@ storage_hold (storage_t *self, request_batch_t *batch, unsigned tag, const bytes
     if (!reply)
         return false;
     self->stats->held++;
+    pending_replies_set_question (reply, self->replies.question);
     if (batch->split) {
         pending_replies_split (reply);
         self->replies.has_ready = true;
@@ -158,9 +164,12 @@ storage_hold (storage_t *self, request_batch_t *batch, unsigned tag, const bytes
     for (uint32_t index = 0; index < self->replies.mark_count; index++) {
         if (!self->replies.mark_waits[index])
             continue;
-        waits_t *waits = &self->partitions[self->replies.marks[index].partition].waits;
+        const reply_dep_t *mark = &self->replies.marks[index];
+        partition_t *part = &self->partitions[mark->partition];
+        bool is_committed = mark->confirms && mark->seq <= part->commit;
+        waits_t *waits = is_committed ? &self->replies.unconfirmed : &part->waits;
         if (waits_reserve (waits, 1))
-            waits_add (waits, self->replies.marks[index].seq, reply, item);
+            waits_add (waits, is_committed ? self->replies.question : mark->seq, reply, item);
         else if (pending_replies_settle (reply, item, PENDING_REPLIES_REPLACE)) // It was the last item
             replica_release (self, reply);
         item++;

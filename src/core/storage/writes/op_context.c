@@ -89,7 +89,7 @@ s_may_serve (op_context_t *call)
     if ((call->options.given & OPT_track || call->request->op == OP_BARRIER)
         && !replica_read_lease (self, self->cluster.now))
         return call_again (call, 20);
-    if ((writes || s_option_is (call, "confirm")) && replica_full (self, part)) {
+    if (writes && replica_full (self, part)) {
         self->stats->busy++;
         return call_refuse (call, ZGRID_BUSY, "the partition's other copies are behind");
     }
@@ -211,14 +211,21 @@ s_has_room (replies_t *replies)
     return true;
 }
 
-//  Backups and watches follow the log instead of reading keys, and a barrier would hold up its own
-//  confirmation. While the disk takes no writes, s_confirm cannot honor the option.
+//  True if the voters must confirm this read (replication 6). Backups have a barrier instead, and only a poll
+//  that does not wait claims that a watch is up to date. Such a poll, like a tracked read, speaks for all
+//  partitions of the member.
 static bool
 s_needs_confirmation (const op_context_t *call)
 {
-    const storage_t *self = call->storage;
-    return (self->config.confirms_reads || (self->logs.halt && s_option_is (call, "confirm")))
-           && !op_has_trait (call->request->op, TRAIT_ARCHIVE) && call->request->op != OP_POLL;
+    const partition_t *part = call->partition;
+    op_t op = call->request->op;
+    if (!(call->storage->confirms_reads || s_option_is (call, "confirm")) || op_has_trait (op, TRAIT_ARCHIVE)
+        || call->status == ZGRID_TRYAGAIN || call->status == ZGRID_MOVED)
+        return false;
+    if (op == OP_POLL)
+        return !(call->options.given & OPT_wait) || call->options.wait == 0;
+    return call->options.given & OPT_track || part->primary.others_count || part->standby
+           || part->primary.move.state == MOVE_JOINT;
 }
 
 static void
@@ -247,7 +254,7 @@ s_mark (op_context_t *call)
         .end = (uint32_t) call->out->size,
         .partition = (uint32_t) (part - call->storage->partitions),
         .kind = (uint8_t) kind,
-        .confirms = s_needs_confirmation (call),
+        .confirms = kind == REPLY_DEP_READ && s_needs_confirmation (call),
         .id = call->request->id,
         .seq = seq
     };
@@ -622,25 +629,6 @@ s_record (op_context_t *call)
                               call->keeps_result ? 0 : call->moment.now);
 }
 
-//  Replication 6, confirm: such a read writes a log entry and is answered when every copy has accepted it,
-//  which confirms the primary after the lookup.
-static void
-s_confirm (op_context_t *call)
-{
-    partition_t *part = call->partition;
-    if (!primary_logs_writes (&part->primary) || call->storage->logs.halt || !s_option_is (call, "confirm")
-        || op_info (call->request->op)->writes)
-        return;
-    if (!s_open (call, 0)) {
-        call->out->size = call->out_at;
-        call_again (call, 10);
-        return;
-    }
-    s_close (call);
-    call->saw = ++part->sequence;
-    call->before = part->sequence;
-}
-
 void
 call_finish (op_context_t *call)
 {
@@ -657,7 +645,6 @@ call_finish (op_context_t *call)
     if (call->decided && call->is_below_min_sync
         && (call->status == ZGRID_OK || call->status == ZGRID_MISMATCH))
         min_sync_check_reply (call);
-    s_confirm (call);
     s_mark (call);
 }
 

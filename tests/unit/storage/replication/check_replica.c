@@ -677,7 +677,7 @@ TEST (the_log_is_bounded)
     copies_close (&copies);
 }
 
-TEST (confirmed_reads_and_expiry_go_through_the_log)
+TEST (expiry_goes_through_the_log)
 {
     copies_t copies;
     storage_config_t config = s_config ();
@@ -685,14 +685,7 @@ TEST (confirmed_reads_and_expiry_go_through_the_log)
     copies_run (&copies, 50);
     copies_ask (&copies, 0, &(copies_ask_t) { .op = OP_PUT, .id = 1, .key = "key", .value = "v", .px = 500 });
     copies_run (&copies, 50);
-    copies.cut[0][1] = true;
-    copies_ask (&copies, 0, &(copies_ask_t) { .op = OP_GET, .id = 2, .key = "key", .read = "confirm" });
-    copies_pump (&copies);
-    ck_assert_uint_eq (s_status (&copies, 2), WAITS);
-    copies.cut[0][1] = false;
-    copies_run (&copies, 100);
-    ck_assert_uint_eq (s_status (&copies, 2), ZGRID_OK);
-    copies_run (&copies, 300);
+    copies_run (&copies, 400);
     copies.cut[0][1] = true;
     copies_run (&copies, 100);
     s_get (&copies, 0, 3, "key"); // Over: told when the removal is committed

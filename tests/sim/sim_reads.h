@@ -1,0 +1,23 @@
+//  sim_reads: scenarios for the confirmation of reads by the voters (replication 6).
+//  SPDX-License-Identifier: MPL-2.0
+#ifndef SIM_READS_H_INCLUDED
+#define SIM_READS_H_INCLUDED
+
+#include "sim.h"
+
+//  Executes a GET of any key of the partition at once, and settles it `late` milliseconds later. Returns its
+//  status, or UINT32_MAX if the reply would wait.
+unsigned
+reads_get (actor_t *actor, uint32_t partition, uint64_t late);
+
+//  A primary is paused together with its clock, is replaced, and wakes up with a lease that seems valid.
+void
+scenario_stopped_clock (sim_t *sim, char *why, size_t size);
+//  A read must not profit from the answers to an earlier question.
+void
+scenario_read_question (sim_t *sim, char *why, size_t size);
+//  Without the voters' storage actors, only a later heartbeat confirms a read.
+void
+scenario_read_heartbeat (sim_t *sim, char *why, size_t size);
+
+#endif
