@@ -736,6 +736,30 @@ s_perform (s_exec_t *self, uint64_t result)
         intents_publish (call->storage, call->partition);
 }
 
+//  True if it ends an intent that has changed, so that its conditions cannot hold. It must then not wait at
+//  the gate, because the holder of a key that it has lost may be waiting for its other keys.
+static bool
+s_has_lost_intent (s_exec_t *self)
+{
+    op_context_t *call = self->call;
+    const exec_item_t *intent = self->items;
+    if (!self->ends || !self->conditions || !intent->version
+        || !bytes_equal (intent->request.map, intent_map ()))
+        return false;
+    call_turn_to (call, &intent->request);
+    call->request = self->asked;
+    return !call->place.entry || entry_version (call->place.entry) != intent->version;
+}
+
+static void
+s_answer_mismatch (s_exec_t *self)
+{
+    if (self->ends && self->brief) // A MISMATCH would be recorded as the client's outcome
+        call_refuse (self->call, ZGRID_TIMEOUT, "the transaction took too long and was aborted");
+    else
+        call_answer (self->call, ZGRID_MISMATCH, value_nil (), 0);
+}
+
 static void
 s_exec (s_exec_t *self)
 {
@@ -751,6 +775,12 @@ s_exec (s_exec_t *self)
     call->moves_oversize = call->options.given & OPT_oversize;
     if (call->moves_oversize) // The values may come from another partition
         accepted_note_value (call->storage, self->asked->value.bytes.size);
+    if (s_has_lost_intent (self)) {
+        call->before = call->saw = call->partition->sequence;
+        call->options = options;
+        s_answer_mismatch (self);
+        return;
+    }
     const exec_item_t *records = self->items + self->conditions;
     if (!s_pass_gate (self)
         || (self->has_guards && !exec_check_guards (call, records, self->records + self->later))
@@ -766,10 +796,8 @@ s_exec (s_exec_t *self)
     bool holds = s_holds (self);
     call->request = self->asked;
     call->options = options;
-    if (!holds && self->ends && self->brief) // A MISMATCH would be recorded as the client's outcome
-        call_refuse (call, ZGRID_TIMEOUT, "the transaction took too long and was aborted");
-    else if (!holds)
-        call_answer (call, ZGRID_MISMATCH, value_nil (), 0);
+    if (!holds)
+        s_answer_mismatch (self);
     else {
         s_end_claims (self);
         s_perform (self, self->brief ? options.result : 0);

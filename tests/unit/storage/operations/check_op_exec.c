@@ -146,6 +146,41 @@ TEST_LOOP (a_native_intent_is_refused_if_any_write_would_fail, 0, 3)
     buf_clear (&later.records);
 }
 
+//  Executes records of the intent map, and returns the status.
+static unsigned
+s_execute_step (const intent_under_t *under, const buf_t *first, const intent_list_t *records)
+{
+    buf_t value = BUF_INIT;
+    intent_exec (&value, under, nullptr, first, records);
+    rig_request_t ask = rig_words (OP_EXEC, "{t}intent", nullptr, "");
+    ask.map = intent_map ();
+    ask.value = (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&value) };
+    unsigned status = rig_ask (&s_rig, &ask).status;
+    buf_clear (&value);
+    return status;
+}
+
+//  The transaction that now has the key may be waiting for this one's other keys.
+TEST (an_aborted_transaction_does_not_wait_for_the_key_that_it_has_lost)
+{
+    s_exec_t later = {};
+    s_add (&later, OP_PUT, "{t}hot", "1", "");
+    const intent_list_t records = { 1, buf_bytes (&later.records) };
+    const bytes_t winner = bytes_str ("{t}winner"), aborted = bytes_str ("{t}aborted");
+    buf_t intent = BUF_INIT, first = BUF_INIT;
+    intent_write (&intent, &(intent_t) { .state = INTENT_PREPARED, .records = records });
+    const value_t value = value_bytes (buf_bytes (&intent));
+    wire_request (&first, 1, OP_PUT, intent_map (), &winner, &value, nullptr);
+    ck_assert_uint_eq (s_execute_step (&(intent_under_t) {}, &first, nullptr), ZGRID_OK);
+
+    buf_reset (&first);
+    wire_request (&first, 1, OP_DEL, intent_map (), &aborted, nullptr, nullptr);
+    ck_assert_uint_eq (s_execute_step (&(intent_under_t) { aborted, 1 }, &first, &records), ZGRID_MISMATCH);
+    buf_clear (&first);
+    buf_clear (&intent);
+    buf_clear (&later.records);
+}
+
 TEST (sequence_returns_the_previous_publication_of_its_key)
 {
     s_exec_t exec = { .records_count = 0 };
