@@ -50,7 +50,7 @@ s_has_answered (const void *arg, node_id_t id)
 static bool
 s_is_confirmed (const storage_t *self, uint64_t question)
 {
-    return LEFT_OUT (read_quorum)
+    return LEFT_OUT (read_quorum) || LEFT_OUT (lease)
            || view_quorum (self->cluster.view, s_has_answered, &(s_count_t) { self, question });
 }
 
@@ -91,16 +91,6 @@ s_list_voters (storage_t *self)
     quorum->needs_heartbeat = !view_quorum (view, s_can_answer, self);
 }
 
-//  True if some partition has a second replica, or is about to get one.
-static bool
-s_has_successors (const view_t *view)
-{
-    for (const part_t *row = view->parts; row < view->parts + view->partitions; row++)
-        if (row->reps_count > 1 || row->learner || row->standby)
-            return true;
-    return false;
-}
-
 void
 read_quorum_follow_view (storage_t *self, bool was_suspected)
 {
@@ -109,7 +99,7 @@ read_quorum_follow_view (storage_t *self, bool was_suspected)
     const member_t *own = view_member (view, self->cluster.self);
     bool confirms = self->config.reads == READS_CONFIRMED
                     || (self->config.reads == READS_DEFAULT && view->level >= FEATURE_READ_QUORUM);
-    atomic_store_explicit (&self->confirms_reads, confirms && s_has_successors (view), memory_order_release);
+    atomic_store_explicit (&self->confirms_reads, confirms && view->members_count > 1, memory_order_release);
     if (was_suspected || !own)
         replica_abandon_reads (self);
     quorum->standing = own && own->status != MEMBER_SUSPECT ? view_standing (view) : 0;
@@ -235,6 +225,18 @@ s_count_heartbeat (storage_t *self)
         replica_confirm_reads (self, sooner ((sent_at << S_TIME_SHIFT) - 1, self->replies.quorum.asked));
 }
 
+static bool
+s_has_witness (const storage_t *self)
+{
+    const read_quorum_t *quorum = &self->replies.quorum;
+    for (uint32_t at = 0; at < quorum->voters_count; at++) {
+        const member_t *member = view_member (self->cluster.view, quorum->voters[at].id);
+        if (member && member->witness)
+            return true;
+    }
+    return false;
+}
+
 uint64_t
 read_quorum_tick (storage_t *self, uint64_t now)
 {
@@ -253,9 +255,12 @@ read_quorum_tick (storage_t *self, uint64_t now)
         quorum->repeat_at = now + MAX (self->config.resend, S_PATIENCE_MS);
         s_send_question (self, now);
     }
-    if (!quorum->needs_heartbeat)
+    if (!quorum->needs_heartbeat && !(quorum->is_late && s_has_witness (self)))
         return S_PATIENCE_MS;
-    if (now > quorum->heartbeat_at && quorum->heartbeat_at <= quorum->wanted >> S_TIME_SHIFT) {
+    //  The beacon ignores a second request in one millisecond of its own, so the last one may need repeating.
+    if (now > quorum->heartbeat_at
+        && (quorum->heartbeat_at <= quorum->wanted >> S_TIME_SHIFT
+            || now >= quorum->heartbeat_at + S_PATIENCE_MS)) {
         quorum->heartbeat_at = now;
         self->cluster.port.ask (self->cluster.port.arg, PEER_HB, &(request_msg_t) {});
     }

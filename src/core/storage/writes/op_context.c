@@ -212,20 +212,16 @@ s_has_room (replies_t *replies)
 }
 
 //  True if the voters must confirm this read (replication 6). Backups have a barrier instead, and only a poll
-//  that does not wait claims that a watch is up to date. Such a poll, like a tracked read, speaks for all
-//  partitions of the member.
+//  that does not wait claims that a watch is up to date. Even a lone replica asks, because a recovery can
+//  replace it.
 static bool
 s_needs_confirmation (const op_context_t *call)
 {
-    const partition_t *part = call->partition;
     op_t op = call->request->op;
     if (!(call->storage->confirms_reads || s_option_is (call, "confirm")) || op_has_trait (op, TRAIT_ARCHIVE)
         || call->status == ZGRID_TRYAGAIN || call->status == ZGRID_MOVED)
         return false;
-    if (op == OP_POLL)
-        return !(call->options.given & OPT_wait) || call->options.wait == 0;
-    return call->options.given & OPT_track || part->primary.others_count || part->standby
-           || part->primary.move.state == MOVE_JOINT;
+    return op != OP_POLL || !(call->options.given & OPT_wait) || call->options.wait == 0;
 }
 
 static void

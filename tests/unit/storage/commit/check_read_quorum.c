@@ -124,35 +124,46 @@ TEST (a_change_of_another_member_only_delays_a_read)
     ck_assert_uint_eq (s_status (1), ZGRID_NOTFOUND);
 }
 
-TEST (a_heartbeat_is_requested_if_too_few_voters_have_storage_actors)
+TEST_LOOP (a_heartbeat_is_requested_if_the_vote_of_a_witness_is_needed, 0, 2)
 {
     s_open (READS_DEFAULT, 2, FEATURE_READ_QUORUM);
-    view_member (s_copies.view, 2)->status = MEMBER_SUSPECT;
+    view_member (s_copies.view, 2)->status = _i ? MEMBER_SUSPECT : MEMBER_UP;
+    view_member (s_copies.view, 3)->witness = true;
     view_member (s_copies.view, 3)->actors = 0;
     s_publish ();
+    s_copies.cut[0][1] = true;
     s_get (1);
-    copies_run (&s_copies, 10);
+    copies_run (&s_copies, 15);
+    unsigned requests = s_copies.asked[PEER_HB];
+    ck_assert_uint_gt (requests, 0);
+    copies_run (&s_copies, 15);
+    ck_assert_uint_gt (s_copies.asked[PEER_HB], requests);
     ck_assert_uint_eq (s_status (1), S_WAITS);
-    ck_assert_uint_eq (s_copies.asked[PEER_HB], 2); // The first may be from the millisecond of the read
     lease_set_renewed_from (&s_copies.lease[0], s_copies.now, 1);
     copies_run (&s_copies, 5);
     ck_assert_uint_eq (s_status (1), ZGRID_NOTFOUND);
 }
 
-TEST_LOOP (the_setting_the_level_and_the_replicas_decide_whether_it_asks, 0, 4)
+TEST (a_lone_replica_asks_too)
+{
+    s_open (READS_DEFAULT, 1, FEATURE_READ_QUORUM);
+    ck_assert_uint_eq (s_get (1), S_WAITS);
+    copies_pump (&s_copies);
+    ck_assert_uint_eq (s_status (1), ZGRID_NOTFOUND);
+}
+
+TEST_LOOP (the_setting_and_the_level_decide_whether_it_waits, 0, 3)
 {
     static const struct {
         read_rule_t reads;
-        int replicas;
         uint8_t level;
         unsigned status;
-    } cases[] = { { READS_LEASED, 3, FEATURE_READ_QUORUM, ZGRID_NOTFOUND },
-                  { READS_DEFAULT, 1, FEATURE_READ_QUORUM, ZGRID_NOTFOUND },
-                  { READS_DEFAULT, 3, FEATURE_READ_QUORUM - 1, ZGRID_NOTFOUND },
-                  { READS_CONFIRMED, 3, FEATURE_READ_QUORUM - 1, S_WAITS } };
-    s_open (cases[_i].reads, cases[_i].replicas, cases[_i].level);
+    } cases[] = { { READS_LEASED, FEATURE_READ_QUORUM, ZGRID_NOTFOUND },
+                  { READS_DEFAULT, FEATURE_READ_QUORUM - 1, ZGRID_NOTFOUND },
+                  { READS_CONFIRMED, FEATURE_READ_QUORUM - 1, S_WAITS } };
+    s_open (cases[_i].reads, 3, cases[_i].level);
     ck_assert_uint_eq (s_get (1), cases[_i].status);
     ck_assert_uint_eq (s_copies.message_count, 0); // The previous release would not know the question
     copies_ask (&s_copies, 0, &(copies_ask_t) { .op = OP_GET, .id = 2, .key = "key", .read = "confirm" });
-    ck_assert_uint_eq (s_status (2), cases[_i].replicas > 1 ? S_WAITS : ZGRID_NOTFOUND);
+    ck_assert_uint_eq (s_status (2), S_WAITS);
 }
