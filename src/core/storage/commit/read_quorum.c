@@ -50,7 +50,7 @@ s_has_answered (const void *arg, node_id_t id)
 static bool
 s_is_confirmed (const storage_t *self, uint64_t question)
 {
-    return LEFT_OUT (read_quorum) || LEFT_OUT (lease)
+    return LEFT_OUT (read_quorum)
            || view_quorum (self->cluster.view, s_has_answered, &(s_count_t) { self, question });
 }
 

@@ -219,7 +219,7 @@ s_needs_confirmation (const op_context_t *call)
 {
     op_t op = call->request->op;
     if (!(call->storage->confirms_reads || s_option_is (call, "confirm")) || op_has_trait (op, TRAIT_ARCHIVE)
-        || call->status == ZGRID_TRYAGAIN || call->status == ZGRID_MOVED)
+        || call->status == ZGRID_TRYAGAIN || call->status == ZGRID_MOVED || LEFT_OUT (lease))
         return false;
     return op != OP_POLL || !(call->options.given & OPT_wait) || call->options.wait == 0;
 }
