@@ -131,6 +131,8 @@ static const sample_t s_samples[] = {
     SAMPLE (AP_PING, "\x93\x5a\1\2", .partition = 1, .number = 2),
     SAMPLE (AP_PONG, "\x93\x5b\1\2", .partition = 1, .number = 2),
     SAMPLE (SWEPT, "\x94\x5c\1\2\3", ROW, .node = 3),
+    SAMPLE (CONFIRM, "\x94\x5d\1\2\3", .actor = 1, .question = 2, .standing = 3),
+    SAMPLE (CONFIRMED, "\x94\x5e\1\2\3", .actor = 1, .question = 2, .standing = 3),
     SAMPLE (AP_ACK, "\x92\x3f\1", .number = 1),
     SAMPLE (DIGEST_PLEASE, "\x99\x44\1\2\3\4\5\6\7\1", ROW, .number = 3, .seq = 4, .bits = 5, .index = 6,
             .delay = 7, .scrub = 1),
