@@ -584,7 +584,7 @@ s_read_rule (const process_t *process)
     sim_t *sim = process->sim;
     if (sim->plan.trusts_leases || config_value_at (sim, CONFIG_cluster_read, process->slot))
         return READS_LEASED;
-    //  Confirmed reads hide mistakes in leases, so many schedules have to do without them.
+    //  Confirmed reads hide mistakes in leases, so a third of the schedules do without them.
     return rules[sim->plan.is_random ? sim->seed % 3 : 0];
 }
 

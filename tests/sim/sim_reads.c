@@ -108,7 +108,7 @@ scenario_read_question (sim_t *sim, char *why, size_t size)
     bool answers = s_reads_within (sim, process, S_ROUND_TRIP);
     network_isolate (sim, process->slot);
     if (!answers || s_reads_within (sim, process, S_ROUND_TRIP))
-        snprintf (why, size, "a read is not confirmed by a question of its own");
+        snprintf (why, size, "a read is not confirmed by a new question");
 }
 
 void

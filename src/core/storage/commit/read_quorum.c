@@ -257,7 +257,7 @@ read_quorum_tick (storage_t *self, uint64_t now)
     }
     if (!quorum->needs_heartbeat && !(quorum->is_late && s_has_witness (self)))
         return S_PATIENCE_MS;
-    //  The beacon ignores a second request in one millisecond of its own, so the last one may need repeating.
+    //  The beacon ignores a second request within one millisecond, so the last one may need repeating.
     if (now > quorum->heartbeat_at
         && (quorum->heartbeat_at <= quorum->wanted >> S_TIME_SHIFT
             || now >= quorum->heartbeat_at + S_PATIENCE_MS)) {
