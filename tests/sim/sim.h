@@ -242,6 +242,7 @@ struct process {
     bool stop_early;   // Then: before the records, when the clock was read
     uint64_t stop_for;
     uint64_t paused_until;
+    bool has_lost_time; // Its clock has stood still, so its lease may last too long
     uint64_t started, ended;
     double rate;     // Of its clock
     uint64_t offset; // Of its clock, microseconds

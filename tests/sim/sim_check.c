@@ -675,7 +675,8 @@ check_takeover_times (const process_t *coordinator)
         uint64_t takeover = holder && holder->alive ? cluster_takeover_time (coordinator->cluster, member->id)
                                                     : UINT64_MAX;
         //  Only a deposed coordinator can have missed a start that has a lease, and it cannot commit.
-        if (takeover == UINT64_MAX || member_starts (&holder->self) > member_starts (member))
+        if (takeover == UINT64_MAX || member_starts (&holder->self) > member_starts (member)
+            || holder->has_lost_time)
             continue;
         uint64_t then_us = holder->offset
                            + (uint64_t) ((double) process_time (coordinator, takeover) * holder->rate);

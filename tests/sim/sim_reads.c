@@ -90,6 +90,7 @@ scenario_stopped_clock (sim_t *sim, char *why, size_t size)
     process->paused_until = sim->now + 5 * SIM_SECOND;
     quiet_run (sim, process->paused_until - SIM_SECOND);
     process->offset -= process_local_us (process) - stopped_at;
+    process->has_lost_time = true;
     process->paused_until = sim->now;
     kernel_end_pauses (sim, sim->now);
     if (s_primary (sim) == process
@@ -98,7 +99,7 @@ scenario_stopped_clock (sim_t *sim, char *why, size_t size)
     else if (s_reads_within (sim, process, 5 * S_ROUND_TRIP))
         snprintf (why, size, "a primary that was replaced answers a read");
     else if (sim->failed)
-        snprintf (why, size, "a judge has ended the scenario");
+        snprintf (why, size, "%.250s", sim->why);
 }
 
 void

@@ -219,6 +219,7 @@ disk_scenario_run (const char *rule, char *why, size_t size)
     memset (&sim, 0, sizeof sim);
     quiet_plan (&sim, 5);
     sim.plan.disks = sim.plan.mishaps = true;
+    sim.plan.trusts_leases = true; // These scenarios look at entries with reads that cannot wait
     sim.plan.later = s_scenarios[at].later ? UINT64_MAX : 0;
     sim.plan.return_wait = S_RETURN_WAIT;
     quiet_start (&sim);

@@ -538,6 +538,7 @@ s_run (const rollback_scenario_t *scenario, uint64_t seed, char *why, size_t siz
     quiet_plan (&sim, STEP_MEMBERS);
     sim.chance = streams_of (seed);
     sim.plan.disks = sim.plan.rollbacks = true;
+    sim.plan.trusts_leases = true; // step_expect cannot wait for the voters
     sim.plan.return_wait = 60000;
     sim.plan.copies = scenario->copies;
     quiet_start (&sim);
