@@ -41,7 +41,7 @@ class KeyvZgrid extends EventEmitter {
   //  the namespace to a key, and Keyv 5 usually does, so that it ends at the first colon.
   #isUnchanged(key, namespace) {
     if (key.includes(MARK)) return false;
-    if (!namespace) return this.#isKeyv6 || !key.includes(':');
+    if (!namespace) return !key.includes(':');
     return !this.#isKeyv6 && !namespace.includes(':') && key.startsWith(`${namespace}:`);
   }
 

@@ -76,9 +76,18 @@ for (const [name, Keyv, options] of [['Keyv 5', Keyv5, { useKeyPrefix: true }],
   ['Keyv 5 and no key prefix', Keyv5, { useKeyPrefix: false }], ['Keyv 6', Keyv6, {}]])
   it(`keeps namespaces apart with ${name}`, () => checkNamespaces(Keyv, options, name));
 
+it('keeps a Keyv 6 cache without a namespace away from the namespaces of Keyv 5', async () => {
+  const store = () => new KeyvZgrid(grid, { map: 'versions' });
+  const [plain, sessions] = [new Keyv6({ store: store() }), new Keyv5({ store: store(), namespace: 'sessions' })];
+  await sessions.set('42', 'secret');
+  assert.deepEqual([await plain.get('sessions:42'), await valuesOf(plain)], [undefined, []]);
+  await plain.clear();
+  assert.equal(await sessions.get('42'), 'secret');
+});
+
 it('keeps the names under which entries are stored', async () => {
   for (const [Keyv, options, name] of [[Keyv5, {}, 'keyv:user:1'], [Keyv5, { namespace: 'n' }, 'n:user:1'],
-    [Keyv5, { namespace: 'n', useKeyPrefix: false }, 'n:\x1fuser:1'], [Keyv6, {}, 'user:1'],
+    [Keyv5, { namespace: 'n', useKeyPrefix: false }, 'n:\x1fuser:1'], [Keyv6, {}, ':\x1fuser:1'],
     [Keyv6, { namespace: 'n' }, 'n:\x1fuser:1'], [Keyv6, { namespace: 'n:m' }, 'n:m:\x1fuser:1']]) {
     const store = new KeyvZgrid(grid, { map: 'names' });
     const cache = new Keyv({ store, ...options });
