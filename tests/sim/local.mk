@@ -42,6 +42,7 @@ SIM_SOURCES = tests/sim/sim.h tests/sim/sim_chance.c tests/sim/sim_chance.h \
     tests/sim/sim_redis_history.c tests/sim/sim_redis_history.h \
     tests/sim/sim_redis_judge.c tests/sim/sim_redis_workload.c \
     tests/sim/sim_intents.c tests/sim/sim_intents.h \
+    tests/sim/sim_scenario_parts.c tests/sim/sim_scenario_parts.h \
     tests/sim/sim_joined.c tests/sim/sim_joined.h tests/sim/sim_parked.c tests/sim/sim_parked.h \
     tests/sim/sim_router.c tests/sim/sim_run.c tests/sim/sim_transact.c tests/sim/sim_watch.c \
     tests/sim/sim_scenario_floor.c tests/sim/sim_scenario_floor.h \

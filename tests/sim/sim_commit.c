@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "router/transactions/resolver.h"
 #include "sim_mixed.h"
+#include "protocol/feature.h"
 #include "protocol/status.h"
 
 #define S_GATEWAYS SERIAL_CLIENTS
@@ -225,6 +226,8 @@ s_commit (s_gateway_t *self, const intent_list_t *conditions, const intent_list_
     commit_request_t request = { .conditions = *conditions,
                                  .records = *records,
                                  .until = s_now (self) + 5000 };
+    const view_t *view = self->process->view;
+    request.may_answer_early = view->level >= FEATURE_ONE_ROUND && side->last_serial % 5 != 0;
     request.slice_bytes = side->last_serial % 3 == 0; // One condition or record each
     self->commit = commit_new (&port, side->last_serial, &request, s_now (self));
     assert (self->commit);

@@ -8,6 +8,7 @@
 #include "sim_gateway.h"
 #include "sim_health.h"
 #include "sim_scenario_floor.h"
+#include "sim_scenario_parts.h"
 #include "sim_joined.h"
 #include "protocol/status.h"
 #include "sim_kept.h"
@@ -210,6 +211,10 @@ s_reply (void *arg, bytes_t route, const bytes_t *envelope, size_t envelope_coun
     memcpy (&client, route.data, sizeof client);
     if (client >= SIM_TOOL_CLIENT && client < SIM_TOOL_CLIENT + TOOL_USERS) {
         tool_on_reply (self->sim, (tool_user_t) (client - SIM_TOOL_CLIENT), body);
+        return;
+    }
+    if (client == SIM_PARTS_CLIENT) {
+        parts_scenario_on_reply (body);
         return;
     }
     if (client == SIM_PIPELINE_CLIENT) {

@@ -8,6 +8,7 @@
 #include "sim_clocks.h"
 #include "sim_rollback.h"
 #include "sim_scenario_floor.h"
+#include "sim_scenario_parts.h"
 
 #define S_NEVER (1000 * SIM_SECOND) // Until a process starts again by itself
 #define S_RETURN_WAIT 8000
@@ -215,7 +216,7 @@ disk_scenario_run (const char *rule, char *why, size_t size)
         at++;
     if (at == S_SCENARIOS)
         return clock_scenario_run (rule, why, size) || floor_scenario_run (rule, why, size)
-               || rollback_scenario_run (rule, why, size);
+               || parts_scenario_run (rule, why, size) || rollback_scenario_run (rule, why, size);
     memset (&sim, 0, sizeof sim);
     quiet_plan (&sim, 5);
     sim.plan.disks = sim.plan.mishaps = true;
@@ -245,5 +246,6 @@ disk_scenarios_run (void)
     }
     right = clock_scenarios_run () && right;
     right = floor_scenarios_run () && right;
+    right = parts_scenarios_run () && right;
     return rollback_scenarios_run () && right;
 }

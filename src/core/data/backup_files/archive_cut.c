@@ -26,7 +26,9 @@ typedef struct {
     hash_link_t link;
     uint32_t partition;
     bool committed;  // It is a home that has decided to commit
-    bool unfinished; // At the barrier it was still prepared, and its home was committed
+    bool unfinished; // At the barrier it was still prepared, and its transaction may have been acknowledged
+    uint32_t parts;  // Of a prepared home with `by_parts`: how many its transaction has. Otherwise 0
+    uint32_t prepared; // And how many of those were prepared at the barrier
     char key[INTENT_KEY_MAX], home[INTENT_KEY_MAX];
 } s_intent_t;
 
@@ -112,6 +114,7 @@ s_note (archive_cut_t *self, uint32_t partition, bytes_t key, bytes_t value)
     known->link.hash = hash_bytes (key);
     known->partition = partition;
     known->committed = intent.state == INTENT_COMMITTED;
+    known->parts = intent.by_parts && !known->committed && bytes_equal (home, key) ? intent.parts.count : 0;
     memcpy (known->key, key.data, key.size);
     memcpy (known->home, home.data, home.size);
     hash_table_add (&self->intents, &known->link);
@@ -197,12 +200,12 @@ archive_cut_wants (const archive_cut_t *self, uint32_t partition, uint64_t *afte
     return part->followed && (self->finishing ? part->unfinished > 0 : part->position < part->barrier);
 }
 
-//  The log entry that executes a part begins by removing its intent.
+//  The log entry that ends a part begins by removing its intent, or by replacing it with the decision.
 static bool
 s_finishes_part (archive_cut_t *self, uint32_t partition, const change_t *change)
 {
-    bool removes = change->kind == CHANGE_REMOVE && bytes_equal (change->map, intent_map ());
-    s_intent_t *intent = removes ? s_find (self, change->key) : NULL;
+    bool ends = change->kind <= CHANGE_REMOVE && bytes_equal (change->map, intent_map ());
+    s_intent_t *intent = ends ? s_find (self, change->key) : NULL;
     if (!intent || !intent->unfinished || intent->partition != partition)
         return false;
     self->partitions[partition].unfinished--;
@@ -258,10 +261,19 @@ s_find_unfinished (archive_cut_t *self)
         self->partitions[partition].searched = self->partitions[partition].position;
         self->partitions[partition].unfinished = 0;
     }
+    for (hash_link_t *link = NULL; (link = hash_table_each (&self->intents, &place, link));)
+        ((s_intent_t *) link)->prepared = 0;
+    place = 0;
+    for (hash_link_t *link = NULL; (link = hash_table_each (&self->intents, &place, link));) {
+        s_intent_t *home = s_find (self, bytes_str (((s_intent_t *) link)->home));
+        if (home)
+            home->prepared++;
+    }
+    place = 0;
     for (hash_link_t *link = NULL; (link = hash_table_each (&self->intents, &place, link));) {
         s_intent_t *intent = (s_intent_t *) link;
         const s_intent_t *home = intent->committed ? NULL : s_find (self, bytes_str (intent->home));
-        intent->unfinished = home && home->committed;
+        intent->unfinished = home && (home->committed || home->prepared == home->parts);
         self->partitions[intent->partition].unfinished += intent->unfinished;
     }
 }

@@ -4,7 +4,8 @@
 //  Up to a partition's barrier position (storage/commit/barrier.h), every change is selected. At the barrier,
 //  a transaction may be committed while some of its parts are only prepared. For each such part, the one
 //  later log entry that executes it is selected too. Its keys were locked in between, so that entry has the
-//  same effect as it would have had at the barrier. All other prepared parts are left out.
+//  same effect as it would have had at the barrier. The same applies to a transaction that may have been
+//  acknowledged because all its parts are prepared (ADR 126). All other prepared parts are left out.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef ARCHIVE_CUT_H_INCLUDED
 #define ARCHIVE_CUT_H_INCLUDED

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "intent.h"
 
+#include <endian.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -12,6 +13,7 @@
 
 #define S_PATIENT 1U
 #define S_NATIVE 2U
+#define S_BY_PARTS 4U
 
 void
 intent_add_list (buf_t *out, const intent_list_t *list)
@@ -23,12 +25,25 @@ intent_add_list (buf_t *out, const intent_list_t *list)
 void
 intent_write (buf_t *out, const intent_t *intent)
 {
-    wire_add_array (out, 5);
+    wire_add_array (out, 5 + intent->by_parts);
     wire_add_uint (out, intent->state);
-    wire_add_uint (out, (intent->patient ? S_PATIENT : 0) | (intent->is_native ? S_NATIVE : 0));
+    wire_add_uint (out, (intent->patient ? S_PATIENT : 0) | (intent->is_native ? S_NATIVE : 0)
+                            | (intent->by_parts ? S_BY_PARTS : 0));
     intent_add_list (out, &intent->parts);
     intent_add_list (out, &intent->conditions);
     intent_add_list (out, &intent->records);
+    if (!intent->by_parts)
+        return;
+    wire_add_uint (out, UINT64_MAX); // The widest encoding leaves room for any time
+    intent_set_wall (out, intent->wall);
+}
+
+void
+intent_set_wall (buf_t *value, uint64_t wall)
+{
+    uint64_t encoded = htobe64 (wall);
+    if (!value->failed)
+        memcpy (value->data + value->size - sizeof encoded, &encoded, sizeof encoded);
 }
 
 bool
@@ -50,14 +65,25 @@ intent_read (bytes_t value, intent_t *intent)
     mp_reader_t reader = mp_of (value);
     uint32_t fields;
     uint64_t state, flags;
-    if (!mp_array (&reader, &fields) || fields != 5 || !mp_uint (&reader, &state)
-        || !mp_uint (&reader, &flags) || state > INTENT_ABORTED || !intent_read_list (&reader, &intent->parts)
+    if (!mp_array (&reader, &fields) || !mp_uint (&reader, &state) || !mp_uint (&reader, &flags)
+        || fields != (flags & S_BY_PARTS ? 6 : 5) || state > INTENT_ABORTED
+        || !intent_read_list (&reader, &intent->parts)
         || !intent_read_list (&reader, &intent->conditions) || !intent_read_list (&reader, &intent->records))
         return false;
     intent->state = (intent_state_t) state;
     intent->patient = flags & S_PATIENT;
     intent->is_native = flags & S_NATIVE;
-    return true;
+    intent->by_parts = flags & S_BY_PARTS;
+    intent->wall = 0;
+    return !intent->by_parts
+           || (reader.end - reader.at == 1 + sizeof intent->wall && mp_uint (&reader, &intent->wall));
+}
+
+bool
+intent_of_preparation (const request_t *record, intent_t *intent)
+{
+    return record->op == OP_PUT && bytes_equal (record->map, intent_map ()) && record->value.kind == VALUE_BYTES
+           && intent_read (record->value.bytes, intent) && intent->state == INTENT_PREPARED;
 }
 
 void

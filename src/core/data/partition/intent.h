@@ -2,8 +2,8 @@
 //  an entry of the map WIRE_INTENT_MAP, stored in that partition by an EXEC: so it is copied, moved and kept
 //  on disk like any other entry. While it is prepared, its keys are locked (storage/commit/intents.c).
 //
-//      value = [state, flags, parts, conditions, records]
-//      flags = 1 for `patient`, plus 2 for `is_native`
+//      value = [state, flags, parts, conditions, records], followed by `wall` if it has `by_parts`
+//      flags = 1 for `patient`, plus 2 for `is_native`, plus 4 for `by_parts`
 //      parts = the keys of all intents of the transaction; its home is the first, whose intent decides
 //
 //  Conditions and records are those of EXEC (protocol/op.def). Only the home lists all parts; the other
@@ -33,7 +33,7 @@
 typedef enum {
     INTENT_PREPARED,
     INTENT_COMMITTED, // At home only: the transaction happens
-    INTENT_ABORTED    // At home only: it never will
+    INTENT_ABORTED    // It never will. In another part, it keeps a delayed preparation out
 } intent_state_t;
 
 //  A number of encoded values, one after the other.
@@ -46,6 +46,10 @@ typedef struct {
     intent_state_t state;
     bool patient; // Who prepares it waits for keys that others use, because it prepares its parts in order
     bool is_native; // It belongs to a TRANSACT, so none of its records may fail
+    //  The transaction may be acknowledged as soon as all its parts are prepared (ADR 126). Otherwise it
+    //  counts only once its home has recorded the decision.
+    bool by_parts;
+    uint64_t wall; // With `by_parts`: the cluster's time when the primary stored it
     intent_list_t parts, conditions, records;
 } intent_t;
 
@@ -62,6 +66,10 @@ void
 //  False: not an intent.
 bool
     intent_read (bytes_t value, intent_t *intent);
+
+//  Sets `wall` in the encoded value of an intent that has `by_parts`.
+void
+intent_set_wall (buf_t *value, uint64_t wall);
 
 //  Appends a list as an array, and reads one. False: not an array.
 void
@@ -141,6 +149,10 @@ intent_is_push (const request_t *record);
 //  True if the record removes a reservation.
 bool
     intent_ends_reservation (const request_t *record);
+
+//  Reads the intent that a record stores. Returns false if it stores none, or one that is not prepared.
+[[nodiscard]] bool
+intent_of_preparation (const request_t *record, intent_t *intent);
 
 //  Appends the value of an EXEC. under: the intent that must be there under that version; 0: that must not be
 //  there; key empty: no such condition.

@@ -19,6 +19,8 @@ struct indexed_intent {
     hash_link_t link; // The hash covers the intent's key and version
     uint64_t holder, summary;
     promise_t promise;
+    uint64_t prepared_at;
+    bool by_parts;
     open_intent_t open; // The key follows the locks. It is empty if the intent needs no resolver
     bool exists;        // The current update has found it in the store
     uint32_t count;
@@ -115,6 +117,8 @@ s_add_intent (update_t *update, entry_t *entry, uint64_t hash)
         return NULL;
     *update->adding = (indexed_intent_t) { .link.hash = hash,
                                            .promise = self->next_promise,
+                                           .prepared_at = self->next_prepared_at,
+                                           .by_parts = intent.by_parts,
                                            .holder = lock_index_holder (entry_key (entry)) };
     name.data = memcpy (update->adding->locks + 2 * keys, name.data, name.size);
     update->adding->open = (open_intent_t) { .key = name,
@@ -132,13 +136,19 @@ s_add_intent (update_t *update, entry_t *entry, uint64_t hash)
     return update->adding;
 }
 
+static uint64_t
+s_hash_intent (const hash_secret_t *secret, const entry_t *entry)
+{
+    return hash_key (secret, entry_key (entry)) ^ hash_mix (entry_version (entry));
+}
+
 static void
 s_visit (void *arg, slot_t *slot, entry_t *entry, uint64_t slot_hash)
 {
     update_t *update = arg;
     (void) slot;
     (void) slot_hash;
-    uint64_t hash = hash_key (update->secret, entry_key (entry)) ^ hash_mix (entry_version (entry));
+    uint64_t hash = s_hash_intent (update->secret, entry);
     indexed_intent_t *intent = (indexed_intent_t *) hash_table_find (&update->index->intents, hash);
     if (!intent)
         intent = s_add_intent (update, entry, hash);
@@ -179,6 +189,7 @@ lock_index_update (lock_index_t *self, store_t *intents, const hash_secret_t *se
 
     self->summary = self->is_incomplete ? READ_GUARD_ALL_KEYS : 0;
     self->promised = self->next_promise = (promise_t) { 0 };
+    self->next_prepared_at = 0;
     size_t place = 0;
     for (hash_link_t *link = hash_table_each (&self->intents, &place, NULL); link;) {
         indexed_intent_t *intent = (indexed_intent_t *) link;
@@ -218,6 +229,24 @@ bool
 lock_index_has_map (const lock_index_t *self, uint64_t map_hash)
 {
     return self->is_incomplete || hash_table_find (&self->locks, ~map_hash);
+}
+
+bool
+lock_index_may_be_acknowledged (const lock_index_t *self, uint64_t map_hash, uint64_t time)
+{
+    for (hash_link_t *link = hash_table_find (&self->locks, ~map_hash); link; link = hash_table_next (link)) {
+        const indexed_intent_t *intent = ((const key_lock_t *) link)->intent;
+        if (intent->by_parts && intent->prepared_at <= time)
+            return true;
+    }
+    return self->is_incomplete;
+}
+
+uint64_t
+lock_index_prepared_at (const lock_index_t *self, const hash_secret_t *secret, const entry_t *intent)
+{
+    const hash_link_t *link = hash_table_find (&self->intents, s_hash_intent (secret, intent));
+    return link ? ((const indexed_intent_t *) link)->prepared_at : 0;
 }
 
 void

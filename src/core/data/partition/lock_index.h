@@ -29,6 +29,7 @@ typedef struct {
     uint64_t summary;       // The read_guard_bit of every locked key
     promise_t promised;     // By all intents
     promise_t next_promise; // Set by the caller, for an intent that the next update finds
+    uint64_t next_prepared_at; // The same
     bool is_incomplete;     // Memory was short, so every key counts as locked
 } lock_index_t;
 
@@ -62,6 +63,14 @@ lock_index_conflicts (const lock_index_t *self, uint64_t key_hash, const uint64_
 //  True if any key of the map with this hash is locked.
 bool
 lock_index_has_map (const lock_index_t *self, uint64_t map_hash);
+
+//  True if a key of that map is locked by an intent with `by_parts` that was prepared no later than `time`.
+[[nodiscard]] bool
+lock_index_may_be_acknowledged (const lock_index_t *self, uint64_t map_hash, uint64_t time);
+
+//  Returns when this primary has prepared the intent, or 0 if it has found it in the store.
+[[nodiscard]] uint64_t
+lock_index_prepared_at (const lock_index_t *self, const hash_secret_t *secret, const entry_t *intent);
 
 //  Adds the promises of the intents that use the map with this hash.
 void

@@ -148,6 +148,7 @@ s_submit (commits_t *self, caller_t *caller, const exec_value_t *value)
                      .defers = value->records_count <= EXEC_RECORDS_SMALL,
                      .until = self->now + self->config->deadline },
         .caller.pointer = caller,
+        .needs_versions = caller->request->connection->tracker != nullptr,
         .queues = !value->takeovers_count // The earlier transactions may be waiting for its locks
     };
     //  Joined writes share a version, by which a tracking client would mistake the others for its own.

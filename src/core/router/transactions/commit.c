@@ -5,7 +5,9 @@
 //      record    One operation of the transaction. A HELD record only checks that a named lock is held.
 //      part      The conditions and records for one partition. A large one is cut into *slices*.
 //      intent    A prepared part. It is stored in its partition, and locks the part's keys.
-//      home      The first part. The transaction is committed once the home's intent says so.
+//      home      The first part. Its intent records the decision.
+//      by parts  The usual rule: the transaction is acknowledged once all parts are prepared, and a resolver
+//                that finds them so must commit it (ADR 126). Otherwise only the home's decision counts.
 //      attempt   One try to commit. A client with a *session* may start several at different members.
 //                The home records the first outcome under that session, and every attempt reports it.
 //      claim     A mark by which a transaction that keeps losing conflicts asks others to leave a key alone.
@@ -13,7 +15,7 @@
 //
 //  Each state sends one round of requests (commit_send.c) and collects the replies (commit_receive.c). When
 //  none is pending, s_next_state chooses the next state. A transaction that succeeds passes through these:
-//      PREPARING    Each part checks its conditions and stores its intent.
+//      PREPARING    Each part checks its conditions and stores its intent. By parts, the outcome is then known.
 //      DECIDING     The home marks its intent as committed, and executes its records.
 //      FINISHING    The other parts execute their records and remove their intents.
 //      FORGETTING   The outcome is known, and the home removes its intent.
@@ -22,7 +24,7 @@
 //  These states deal with conflicts, failures and other attempts:
 //      RELEASING    The parts remove their intents unexecuted, before a retry or a failure.
 //      DEFERRING    It waits, without locks, for another transaction's claim to end.
-//      WITHDRAWING  The home has forgotten the session, so its intent has to show whether it has decided.
+//      WITHDRAWING  It may have committed, so the home removes its intent only if that is still undecided.
 //      RECORDING    The home records the failure under the session, so that no other attempt can commit.
 //      AWAITING     Another attempt has committed, and this one waits until all parts are executed.
 //
@@ -37,6 +39,7 @@
 
 #include "base/fault_rules.h"
 #include "base/mem.h"
+#include "protocol/feature.h"
 #include "protocol/status.h"
 #include "data/partition/outcome.h"
 #include "commit_receive.h"
@@ -102,6 +105,16 @@ s_is_forgotten (const commit_t *self)
     return self->status == ZGRID_STALE_REQUEST || self->status == ZGRID_SESSION_EXPIRED;
 }
 
+//  True if every part may be prepared, although a reply is missing. A resolver could then commit at any moment.
+static bool
+s_may_be_resolved (const commit_t *self)
+{
+    for (uint32_t at = 0; at < self->parts.count; at++)
+        if (self->parts.items[at].state == PART_FREE)
+            return false;
+    return self->by_parts && !LEFT_OUT (parts_release);
+}
+
 //  A record may have failed only because the transaction read outdated data. After a conflict, some parts
 //  have not checked their conditions, and a MISMATCH there would let the client try again. This applies only
 //  to native transactions, which come from TRANSACT, because a failure in a Redis MULTI aborts nothing.
@@ -147,10 +160,14 @@ s_next_state (const commit_t *self, uint64_t now)
 {
     switch (self->state) {
         case COMMIT_PREPARING:
-            return HOLDS (intent_whole, commit_is_unopposed (self)) ? COMMIT_DECIDING : COMMIT_RELEASING;
-        case COMMIT_DECIDING:
+            if (HOLDS (intent_whole, commit_is_unopposed (self)))
+                return COMMIT_DECIDING;
+            if (s_may_be_resolved (self))
+                return commit_home (self)->state == PART_PREPARED ? COMMIT_WITHDRAWING : COMMIT_OVER;
+            return COMMIT_RELEASING;
+        case COMMIT_DECIDING: // No part may be executed unless the home has the decision
             if (self->decision == DECISION_COMMITTED)
-                return COMMIT_FINISHING;
+                return HOLDS (parts_decided, commit_home (self)->state == PART_PREPARED) ? COMMIT_FINISHING : COMMIT_OVER;
             if (self->status == ZGRID_MAYBE) // It may have committed, so its intents must stay
                 return COMMIT_OVER;
             return s_is_forgotten (self) ? COMMIT_WITHDRAWING : COMMIT_RELEASING;
@@ -205,12 +222,18 @@ static void
 s_leave (commit_t *self, commit_state_t next, uint64_t now)
 {
     switch (self->state) {
+        case COMMIT_PREPARING:
+            if (next == COMMIT_DECIDING && self->by_parts)
+                commit_set_decision (self, DECISION_COMMITTED);
+            else if (next == COMMIT_OVER)
+                s_abandon (self);
+            break;
         case COMMIT_DECIDING:
-            if (next == COMMIT_OVER)
+            if (next == COMMIT_OVER && !self->by_parts)
                 s_abandon (self);
             break;
         case COMMIT_FINISHING: // A part that is left to the resolver has not confirmed its replicas
-            if (self->needs_resolver && commit_needs_min_sync (self))
+            if (self->needs_resolver && commit_needs_min_sync (self) && !self->by_parts)
                 commit_add_doubt (self, DOUBT_MIN_SYNC);
             break;
         case COMMIT_RELEASING:
@@ -233,13 +256,12 @@ s_leave (commit_t *self, commit_state_t next, uint64_t now)
             if (commit_is_unopposed (self))
                 commit_set_decision (self, DECISION_COMMITTED);
             break;
-        case COMMIT_SCREENING: // If the session's outcome has vanished meanwhile, this is recorded instead
-            if (next == COMMIT_RECORDING)
-                self->status = ZGRID_TIMEOUT;
-            break;
         default:
             break;
     }
+    //  The session has an outcome. If that has vanished meanwhile, this status is recorded instead.
+    if (next == COMMIT_RECORDING && self->status == ZGRID_EXISTS)
+        self->status = ZGRID_TIMEOUT;
 }
 
 //  Only this function changes the state. The function that sends a state's requests asserts its
@@ -292,6 +314,7 @@ s_copy_request (commit_t *self, const commit_request_t *request, uint64_t now)
     self->fence = request->fence;
     self->ticket = request->ticket;
     self->is_native = request->is_native;
+    self->has_minsync_option = request->view && request->view->level >= FEATURE_ONE_ROUND;
     self->contended_until = request->contended_until;
     self->status = request->is_stale ? ZGRID_MISMATCH : ZGRID_OK;
 }
@@ -307,18 +330,17 @@ s_take_parts (commit_t *self, const commit_request_t *request)
     return true;
 }
 
-//  Another attempt may have been joined with other transactions into one commit. Its locks at the home
-//  usually keep this attempt from deciding meanwhile, but a home whose only record is a HELD locks no key.
-//  A condition on the session's outcome takes their place. Returns false if out of memory.
+//  The home's intent claims the session's outcome, so that whoever ends it also records that outcome, and no
+//  other attempt can be prepared meanwhile. Returns false if out of memory.
 static bool
-s_guard_outcome (commit_t *self)
+s_claim_outcome (commit_t *self, const commit_request_t *request)
 {
     commit_part_t *home = commit_home (self);
-    if (!self->has_session || !self->parts.pins_lock || self->parts.count == 1)
+    if (!self->has_session || self->parts.count == 1 || request->mode != COMMIT_EXECUTE || LEFT_OUT (outcome_claim))
         return true;
-    outcome_add_condition (&home->conditions, self->port.tags[home->partition], &self->request_key);
-    home->conditions_count++;
-    return !home->conditions.failed;
+    outcome_add_record (&home->records, self->port.tags[home->partition], &self->request_key);
+    home->records_count++;
+    return !home->records.failed;
 }
 
 //  Usually no map needs more than the cluster's floor, so the home's first record ends the search. Returns
@@ -337,6 +359,11 @@ s_find_strictest_map (commit_t *self, const commit_request_t *request)
     }
     if (strictest.min_sync > 1)
         buf_add (&self->strictest_map, strictest.name.data, strictest.name.size);
+    //  By parts, the outcome is only as durable as the weakest intent. Messages must not precede the events of
+    //  their own commit, and the slices of a large one could not all be tried.
+    self->by_parts = request->may_answer_early && self->parts.writes && !self->parts.publishes
+                             && !commit_is_sliced (self)
+                             && (strictest.min_sync == 1 || strictest.min_sync <= request->view->floor);
     return !self->strictest_map.failed;
 }
 
@@ -362,7 +389,7 @@ commit_new (const commit_port_t *port, uint64_t serial, const commit_request_t *
     self->port = *port;
     self->serial = serial;
     s_copy_request (self, request, now);
-    if (!s_take_parts (self, request) || !s_find_strictest_map (self, request) || !s_guard_outcome (self)) {
+    if (!s_take_parts (self, request) || !s_find_strictest_map (self, request) || !s_claim_outcome (self, request)) {
         commit_destroy (&self);
         return NULL;
     }
@@ -405,7 +432,14 @@ commit_yield (commit_t *self)
 bool
 commit_is_answered (const commit_t *self)
 {
-    return self->state == COMMIT_FORGETTING || self->state == COMMIT_OVER;
+    return self->state == COMMIT_FORGETTING || self->state == COMMIT_OVER
+           || (self->by_parts && self->decision == DECISION_COMMITTED);
+}
+
+bool
+commit_keeps_keys (const commit_t *self)
+{
+    return self->by_parts && self->state == COMMIT_DECIDING;
 }
 
 bool

@@ -1,10 +1,12 @@
 //  commit: executes records on keys of several partitions as one transaction (replication 13): all of them or
 //  none, whoever dies, and isolated from all other operations on its keys.
 //
-//  Each part is prepared by an EXEC that checks its conditions and stores an intent. The EXEC at the first
-//  part, its home, decides: it replaces the intent and executes the records there. Then the others execute
-//  theirs. If other transactions use the keys, it releases its parts. It then prepares the contended ones in
-//  the order of partitions, waiting for each, and the rest without waiting. So there are no deadlocks.
+//  Each part is prepared by an EXEC that checks its conditions and stores an intent. Usually the caller gets
+//  its answer at this point (ADR 126). The EXEC at the first part, its home, then records the decision: it
+//  replaces the intent and executes the records there. Finally the others execute theirs.
+//
+//  If other transactions use the keys, it releases its parts. It then prepares the contended ones in the order
+//  of partitions, waiting for each, and the rest without waiting. So there are no deadlocks.
 //
 //  Keys in a single partition need no intent: one EXEC checks the conditions and executes the records. A
 //  transaction that only reads first tries without intents too (commit_probes.h). A large one has several
@@ -72,6 +74,9 @@ typedef struct {
     uint64_t ticket;  // See storage/gate/claims.h
     option_set_t options; // OPT_fence, OPT_acks, OPT_oversize and OPT_ticket, for the steps that prepare it
     uint64_t fence;       // Checked for the key of each record when it is prepared
+    //  It may be answered once all parts are prepared. The replies then come from a trial, so their versions
+    //  mean nothing.
+    bool may_answer_early;
     bool is_stale;        // A condition is known to fail, so only the session has to be consulted
     uint64_t slice_bytes; // The cost of one slice; 0: the transaction is not sliced
     bytes_t costs;        // For each record, a u32 with the bytes of its changes and its reply; may be empty
@@ -79,7 +84,7 @@ typedef struct {
     //  Replaces the bytes of the lists if another thread has divided them already. The commit takes its
     //  content, and the outcome then has no value, as with `brief`. May be NULL.
     struct commit_parts *parts;
-    const view_t *view; // Only read by commit_new, and only if the next field is above 1
+    const view_t *view; // Only read by commit_new; NULL if the node is alone
     uint32_t largest_min_sync; // Of that view
     //  By partition, until when it expects conflicts there. It updates this array, which may be NULL.
     uint64_t *contended_until;
@@ -104,6 +109,9 @@ commit_yield (commit_t *self);
 //  True: the outcome is known.
 bool
 commit_is_answered (const commit_t *self);
+//  True if it is answered, but has not yet sent the requests that unlock its keys.
+[[nodiscard]] bool
+commit_keeps_keys (const commit_t *self);
 //  True if an answered COMMIT_SCREEN has found nothing. Otherwise its outcome is that of the transaction.
 bool
 commit_has_passed (const commit_t *self);

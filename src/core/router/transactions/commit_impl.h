@@ -6,7 +6,6 @@
 
 #include <assert.h>
 
-#include "base/hash.h"
 #include "commit_parts.h"
 
 //  The top of commit.c describes each state.
@@ -57,6 +56,8 @@ struct commit {
     commit_parts_t parts;
     commit_report_t report;
     bool has_session, is_native;
+    bool by_parts;           // As in its intents
+    bool has_minsync_option; // Otherwise every EXEC checks min_sync, even one that only reads
     request_key_t request_key;
     option_set_t options;
     uint64_t fence, ticket;
@@ -97,20 +98,10 @@ struct commit {
     } scratch;
 };
 
-//  The home records a `result` under the client's session. A failure records its status, and a decision
-//  records a number with this bit, which identifies the attempt.
-#define COMMIT_ATTEMPT_BIT (UINT64_C (1) << 62)
-
 static inline commit_part_t *
 commit_home (const commit_t *self)
 {
     return self->parts.items;
-}
-
-static inline uint64_t
-commit_attempt_id (const commit_t *self)
-{
-    return COMMIT_ATTEMPT_BIT | hash_bytes (bytes_str (commit_home (self)->key)) >> 2;
 }
 
 static inline bool
@@ -139,6 +130,14 @@ commit_set_decision (commit_t *self, commit_decision_t decision)
 {
     assert (self->decision == DECISION_NONE);
     self->decision = decision;
+}
+
+//  The commit does not know what has become of the part's intent.
+static inline void
+commit_leave_to_resolver (commit_t *self, commit_part_t *part)
+{
+    part->state = PART_DOUBTFUL;
+    self->needs_resolver = true;
 }
 
 static inline void

@@ -104,6 +104,7 @@ s_add_record (divider_t *self, mp_reader_t *reader)
     part->records_count++;
     parts->writes = parts->writes || op_info (record.op)->writes;
     parts->pins_lock = parts->pins_lock || record.op == OP_HELD;
+    parts->publishes = parts->publishes || record.op == OP_SEQUENCE;
     parts->places[parts->records++] = part->number;
     return !part->records.failed;
 }

@@ -39,6 +39,7 @@ typedef struct commit_parts {
     uint32_t records;
     bool writes;     // A record may change a key
     bool pins_lock;  // A record is HELD
+    bool publishes;  // A record is SEQUENCE
     bool takes_over; // A part has a reservation
 } commit_parts_t;
 

@@ -19,6 +19,9 @@
 
 #define S_CONTENDED_MS 1000 // For this long after a conflict, transactions expect more in that partition
 
+//  A result under a session is a status. But the previous release records a success as a number from here on.
+static constexpr uint64_t S_NUMBERED_SUCCESS = UINT64_C (1) << 62;
+
 //  Notes why the transaction fails. The first reason counts, except that MISMATCH overrides any other,
 //  because a failed condition tells the client to read again. `reply` has the message, and may be NULL.
 static void
@@ -99,23 +102,36 @@ s_note_conflict (commit_t *self, commit_part_t *part, const reply_t *reply, uint
         self->contended_until[part->partition] = now + S_CONTENDED_MS;
 }
 
+//  True if the primary may have stored the intent, although the reply does not show it.
+static bool
+s_is_inconclusive (const reply_t *reply)
+{
+    return reply->status == ZGRID_MAYBE || reply->status == ZGRID_OK || reply->status == ZGRID_STALE_REQUEST
+           || reply->status == ZGRID_SESSION_EXPIRED;
+}
+
+//  The reply for the intent is followed by that for a reservation, and then by those of a trial.
 void
 commit_receive_prepare (commit_t *self, commit_part_t *part, const reply_t *reply, uint64_t now)
 {
     reply_t stored;
     mp_reader_t rest;
-    bool is_open = s_open (reply, part->takeover.size != 0, &stored, &rest);
+    uint32_t takeovers = part->takeover.size != 0;
+    uint32_t tried = self->by_parts && self->report == REPORT_REPLIES ? part->records_count : 0;
+    bool is_open = s_open (reply, takeovers + tried, &stored, &rest) && (!takeovers || mp_skip (&rest));
     if (is_open && stored.status == ZGRID_OK) {
         part->state = PART_PREPARED;
         part->version = stored.version;
+        if (tried)
+            s_keep_replies (self, part, rest);
     } else if (is_open && stored.status == ZGRID_TOOBIG) // The intent exceeds limits.value_max
         s_fail (self, stored.status, &stored);
+    else if (is_open && stored.status == ZGRID_EXISTS) // A resolver has been there first
+        s_fail (self, ZGRID_TIMEOUT, NULL);
     else if (s_is_conflict (self, reply))
         s_note_conflict (self, part, reply, now);
-    else if (reply->status == ZGRID_MAYBE || reply->status == ZGRID_OK) {
-        //  The intent may exist, but nothing is decided, so the client can safely try again.
-        part->state = PART_DOUBTFUL;
-        self->needs_resolver = true;
+    else if (s_is_inconclusive (reply)) {
+        commit_leave_to_resolver (self, part);
         s_fail (self, ZGRID_TIMEOUT, NULL);
     } else
         s_fail (self, reply->status, reply);
@@ -136,17 +152,7 @@ s_status_of_result (const commit_t *self, const reply_t *reply)
         return reply->status;
     if (reply->value.kind != VALUE_INT) // The home ran out of memory halfway
         return ZGRID_MAYBE;
-    return result < COMMIT_ATTEMPT_BIT ? (unsigned) result : ZGRID_OK;
-}
-
-//  An attempt must not take another's decision for its own, or both would execute their parts (ADR 33).
-//  A single EXEC leaves no parts to execute, so there it makes no difference.
-static bool
-s_is_own_success (const commit_t *self, const reply_t *reply)
-{
-    return self->state == COMMIT_EXECUTING
-           || (self->state == COMMIT_DECIDING
-               && HOLDS (outcome_attempt, (uint64_t) reply->value.integer == commit_attempt_id (self)));
+    return result < S_NUMBERED_SUCCESS ? (unsigned) result : ZGRID_OK;
 }
 
 //  The home answers with the first result that it has recorded under the session, which may be that of
@@ -157,7 +163,7 @@ s_adopt_result (commit_t *self, const reply_t *reply)
     unsigned status = s_status_of_result (self, reply);
     bool is_recorded = reply->status == ZGRID_OK;
     if (status == ZGRID_OK)
-        commit_set_decision (self, s_is_own_success (self, reply) ? DECISION_COMMITTED : DECISION_DUPLICATE);
+        commit_set_decision (self, self->state == COMMIT_RECORDING ? DECISION_DUPLICATE : DECISION_COMMITTED);
     else if (is_recorded && status != ZGRID_MAYBE)
         commit_set_decision (self, DECISION_FAILED);
     if (status == self->status)
@@ -169,7 +175,10 @@ s_adopt_result (commit_t *self, const reply_t *reply)
 void
 commit_receive_decide (commit_t *self, commit_part_t *part, const reply_t *reply, uint64_t now)
 {
-    if (self->report == REPORT_STATUS)
+    if (self->decision == DECISION_COMMITTED) { // By parts
+        if (reply->status != ZGRID_OK)
+            commit_leave_to_resolver (self, part);
+    } else if (self->report == REPORT_STATUS)
         s_adopt_result (self, reply);
     else if (reply->status == ZGRID_OK) {
         commit_set_decision (self, DECISION_COMMITTED);
@@ -201,9 +210,10 @@ commit_receive_finish (commit_t *self, commit_part_t *part, const reply_t *reply
 {
     bool is_below_min_sync = refusal_is (reply, REFUSAL_ENDED_BELOW_MIN_SYNC);
     bool is_executed = is_below_min_sync || s_is_settled (reply);
-    if (is_below_min_sync)
+    if (is_below_min_sync && !self->by_parts)
         commit_add_doubt (self, DOUBT_MIN_SYNC);
-    if (!is_executed)
+    //  An acknowledged transaction keeps its decision until the execution is as durable as the intent was.
+    if (!is_executed || (is_below_min_sync && self->by_parts && !LEFT_OUT (parts_floor)))
         self->needs_resolver = true;
     s_keep_replies_after_intent (self, part, reply);
     commit_send_more_finishes (self, is_executed ? part : NULL);

@@ -24,6 +24,7 @@
 
 static const intent_list_t s_empty_list = { .count = 0 };
 static const intent_under_t s_any_version = { .version = 0 };
+static const uint64_t s_success = ZGRID_OK;
 
 //  ------------------------------------------------------------------------------------------------
 //  Parts
@@ -104,17 +105,25 @@ static const struct {
     [COMMIT_CLAIMING] = { OP_EXEC, .has_deadline = true },
 };
 
+//  By parts, the primaries take the records from their intents, so values need not be sent again.
+static bool
+s_executes_stored (const commit_t *self)
+{
+    return self->by_parts && self->decision == DECISION_COMMITTED
+           && (self->state == COMMIT_DECIDING || self->state == COMMIT_FINISHING);
+}
+
 //  An intent can be removed only once, and its key is never reused. Repeating the step that finishes a part
 //  is therefore harmless too, unless the replies of its records are needed.
 static bool
 s_is_repeatable (const commit_t *self)
 {
-    return s_traits[self->state].is_repeatable
+    return s_traits[self->state].is_repeatable || s_executes_stored (self)
            || (self->state == COMMIT_FINISHING && self->report != REPORT_REPLIES);
 }
 
 //  Sends the request in scratch.exec to the part. Unless `result` is NULL, the primary answers with that
-//  number, and records it under the client's session if there is one.
+//  number. It records that under the client's session, except in a decision, which has an OUTCOME for this.
 static bool
 s_send (commit_t *self, const commit_part_t *part, const uint64_t *result)
 {
@@ -126,13 +135,17 @@ s_send (commit_t *self, const commit_part_t *part, const uint64_t *result)
                          .value = { .kind = VALUE_TREE, .bytes = buf_bytes (&self->scratch.exec) },
                          .until = has_deadline ? self->until : 0,
                          .repeatable = s_is_repeatable (self) };
-    if (result) {
-        options = (options_t) { .given = OPT_result | (self->has_session ? OPT_session | OPT_ack : 0),
+    if (s_executes_stored (self) || (self->state == COMMIT_AWAITING && self->has_minsync_option)) {
+        options.given = self->state == COMMIT_AWAITING ? OPT_minsync : OPT_execute;
+        ask.options = &options;
+    } else if (result) {
+        bool has_session = self->has_session && self->state != COMMIT_DECIDING;
+        options = (options_t) { .given = OPT_result | (has_session ? OPT_session | OPT_ack : 0),
                                 .result = *result,
                                 .session = value_bytes (bytes_of (self->request_key.session, SESSION_SIZE)),
                                 .ack = self->request_key.ack };
         ask.options = &options;
-        ask.id = self->has_session ? self->request_key.id : 0;
+        ask.id = has_session ? self->request_key.id : 0;
     }
     if (self->options && has_deadline) {
         options.given |= ask.op == OP_PREVIEW ? self->options & (OPT_ticket | OPT_deadline)
@@ -166,10 +179,10 @@ s_send_with_intent (commit_t *self, commit_part_t *part, const intent_t *intent,
     options_t options = { .given = intent && intent->state == INTENT_PREPARED ? OPT_nx : 0 };
     wire_request (&self->scratch.list, 1, intent ? OP_PUT : OP_DEL, intent_map (), &key,
                   intent ? &stored : NULL, &options);
-    intent_exec (&self->scratch.exec, under, conditions, &self->scratch.list, records);
+    intent_exec (&self->scratch.exec, under, conditions, &self->scratch.list,
+                 s_executes_stored (self) ? nullptr : records);
     bool has_result = self->state == COMMIT_DECIDING && self->report == REPORT_STATUS;
-    uint64_t attempt = has_result ? commit_attempt_id (self) : 0;
-    return !self->scratch.intent.failed && s_send (self, part, has_result ? &attempt : NULL);
+    return !self->scratch.intent.failed && s_send (self, part, has_result ? &s_success : NULL);
 }
 
 //  Sends a request that does not touch an intent.
@@ -238,7 +251,8 @@ s_prepare_part (commit_t *self, commit_part_t *part)
     intent_list_t conditions = s_conditions (part);
     intent_t intent = { .state = INTENT_PREPARED,
                         .patient = part->is_contended && part->slice <= 1, // Only a first slice may wait
-                        .is_native = self->is_native,
+                        .is_native = self->is_native || (self->by_parts && self->report == REPORT_STATUS),
+                        .by_parts = self->by_parts,
                         .parts = s_listed_parts (self, part),
                         .conditions = conditions,
                         .records = s_records (part) };
@@ -299,16 +313,21 @@ s_are_all_prepared (const commit_t *self)
 void
 commit_send_decide (commit_t *self, uint64_t now)
 {
-    assert (self->decision == DECISION_NONE);
+    assert (self->decision == (self->by_parts ? DECISION_COMMITTED : DECISION_NONE));
     assert (HOLDS (intent_whole, s_are_all_prepared (self)));
     commit_part_t *home = commit_home (self);
     intent_under_t under = s_prepared_version (home);
     intent_list_t records = s_records (home);
-    intent_t intent = { .state = INTENT_COMMITTED, .parts = s_list (self->parts.count, &self->intent_keys) };
+    intent_t intent = { .state = INTENT_COMMITTED,
+                        .by_parts = self->by_parts,
+                        .parts = s_list (self->parts.count, &self->intent_keys) };
     intent_list_t conditions = self->is_home_strictest ? s_empty_list
                                                        : s_with_min_sync (self, home, s_empty_list);
-    if (self->scratch.conditions.failed
-        || !s_send_with_intent (self, home, &intent, &under, &conditions, &records))
+    if (!self->scratch.conditions.failed && s_send_with_intent (self, home, &intent, &under, &conditions, &records))
+        return;
+    if (self->by_parts)
+        commit_leave_to_resolver (self, home);
+    else
         self->status = ZGRID_NOMEM;
 }
 
@@ -453,10 +472,9 @@ commit_send_await (commit_t *self, uint64_t now)
 void
 commit_send_execute (commit_t *self, uint64_t now)
 {
-    static const uint64_t success = ZGRID_OK;
     assert (self->parts.count == 1);
     commit_name_intents (self);
-    s_send_part (self, commit_home (self), self->report == REPORT_STATUS ? &success : NULL);
+    s_send_part (self, commit_home (self), self->report == REPORT_STATUS ? &s_success : NULL);
 }
 
 //  Returns the items followed by the part's probes. The list is valid until the next request is built.

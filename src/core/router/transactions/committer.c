@@ -6,6 +6,7 @@
 
 #include "base/fault_rules.h"
 #include "base/mem.h"
+#include "protocol/feature.h"
 #include "protocol/status.h"
 #include "base/timer_heap.h"
 #include "data/partition/outcome.h"
@@ -89,6 +90,13 @@ committer_set_view (committer_t *self, const view_t *view)
     if (self->losers) // A restore or a recovery can bring old versions back
         memset (self->losers, 0, sizeof *self->losers);
     self->largest_min_sync = view ? view_largest_min_sync (view) : 1;
+}
+
+//  A standalone node keeps pipelines in order by knowing which keys are locked, until their reply.
+bool
+committer_has_one_round (const committer_t *self)
+{
+    return self->view && self->view->level >= FEATURE_ONE_ROUND && self->view->members_count > 1;
 }
 
 uint64_t
@@ -264,6 +272,9 @@ s_begin (run_t *run, uint64_t now)
     if (request.is_native && now < run->defers_until)
         request.options |= OPT_ticket;
     request.view = self->view;
+    request.may_answer_early = committer_has_one_round (self) && !run->job.needs_versions;
+    if (run->leader && !request.is_native && request.may_answer_early) // A limit must not hit only the last runs
+        request.options |= OPT_whole;
     request.largest_min_sync = self->largest_min_sync;
     for (run_t *member = run; member; member = member->next_joined) {
         s_count_wait (member, now);
@@ -324,7 +335,18 @@ s_answer (run_t *run, const reply_t *outcome)
     do
         port->answer (port->arg, caller, outcome);
     while (bytes_take (&retries, &caller, sizeof caller));
-    run_dequeue (run);
+}
+
+//  Lets the next transactions begin, once their preparations can no longer arrive before the keys are unlocked.
+static void
+s_leave_queues (run_t *leader)
+{
+    run_dequeue (leader);
+    for (run_t *run = leader->next_joined, *next; run; run = next) {
+        next = run->next_joined;
+        s_remove (run);
+    }
+    leader->next_joined = nullptr;
 }
 
 //  Gives each run its share of the replies.
@@ -336,10 +358,9 @@ s_answer_joined (run_t *leader, const reply_t *outcome)
     uint32_t count;
     bool has_replies = outcome->status == ZGRID_OK && outcome->value.kind == VALUE_TREE
                        && mp_array (&replies, &count);
-    for (run_t *run = leader, *next; run; run = next) {
+    for (run_t *run = leader; run; run = run->next_joined) {
         reply_t own = { .status = run->job.request.brief ? outcome->status : ZGRID_MAYBE };
         bytes_t reply;
-        next = run->next_joined;
         buf_reset (&share);
         wire_add_array (&share, run->job.request.records.count);
         for (uint32_t at = 0; has_replies && at < run->job.request.records.count && mp_raw (&replies, &reply);
@@ -349,8 +370,6 @@ s_answer_joined (run_t *leader, const reply_t *outcome)
             own = (reply_t) { .status = ZGRID_OK,
                               .value = { .kind = VALUE_TREE, .bytes = buf_bytes (&share) } };
         s_answer (run, &own);
-        if (run != leader)
-            s_remove (run);
     }
     buf_clear (&share);
 }
@@ -436,6 +455,8 @@ s_settle (run_t *run, uint64_t now)
         s_report (run, &outcome, now);
         buf_trim (&self->outcome, S_KEEP);
     }
+    if (run->answered && !commit_keeps_keys (run->commit))
+        s_leave_queues (run);
     if (!commit_is_over (run->commit))
         return;
     bytes_t key;

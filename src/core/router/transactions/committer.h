@@ -71,6 +71,7 @@ struct committer_job {
     uint64_t join_bytes; // It may be joined with others, up to this size of all their records; 0: never
     uint64_t extra_bytes; // What it counts for beyond the size of its records
     uint32_t home;        // The lowest of its partitions. Only a native transaction with a session needs it
+    bool needs_versions;  // Its replies must have the versions of its writes, so it cannot be answered early
     bool may_move;        // It is a native transaction that another router could run
 };
 

@@ -76,6 +76,18 @@ struct committer {
     buf_t outcome;
 };
 
+//  True if the cluster can commit a transaction in one round.
+[[nodiscard]] bool
+committer_has_one_round (const committer_t *self);
+
+//  True if that applies whatever maps a transaction names, so that its records are tried before the decision.
+static inline bool
+committer_tries_all (const committer_t *self)
+{
+    return committer_has_one_round (self)
+           && (self->largest_min_sync == 1 || self->largest_min_sync <= self->view->floor);
+}
+
 //  Appends the run to the queues of its keys, and sets `blocked`.
 void
 run_enqueue (run_t *run);

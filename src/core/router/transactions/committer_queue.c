@@ -142,6 +142,14 @@ s_suits_native_group (const joined_runs_t *group, const run_t *run)
            && !run->suspicions == !group->leader->suspicions;
 }
 
+static bool
+s_suits_redis_group (const joined_runs_t *group, const run_t *run)
+{
+    const commit_request_t *own = &run->job.request, *first = &group->leader->job.request;
+    return group->runs < S_JOINED_MAX && own->options == first->options && own->brief == first->brief
+           && contention_may_join (own, !own->brief && committer_tries_all (run->committer));
+}
+
 //  A run may join if it waits for nobody but the group.
 static bool
 s_join (joined_runs_t *group, run_t *run)
@@ -160,8 +168,7 @@ s_join (joined_runs_t *group, run_t *run)
             return false;
         place->joined_uses = (uint8_t) (place->uses | (previous ? previous->joined_uses : 0));
     }
-    if (request->is_native ? !s_suits_native_group (group, run)
-                           : group->runs == S_JOINED_MAX || !contention_may_join (request))
+    if (!(request->is_native ? s_suits_native_group (group, run) : s_suits_redis_group (group, run)))
         return false;
     if (group->last)
         group->last->next_joined = run;

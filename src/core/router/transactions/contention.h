@@ -6,10 +6,11 @@
 
 #include "commit.h"
 
-//  True if the transaction has no conditions, and the sizes of its changes and replies depend only on its
-//  arguments. Joining such transactions cannot push one of them over a limit after the decision.
+//  True if the transaction has no conditions, and joining it cannot push another over a limit after the
+//  decision. Unless the commit `is_tried` when it is prepared, the sizes of its changes and replies must
+//  therefore depend only on its arguments.
 bool
-contention_may_join (const commit_request_t *request);
+contention_may_join (const commit_request_t *request, bool is_tried);
 
 //  What a transaction's outcome reveals about the conditions of others. All fields hold hashes, or 0.
 #define CONTENTION_CONDITIONS 8

@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <sys/queue.h>
 
+#include "base/fault_rules.h"
 #include "base/mem.h"
 #include "base/timer_heap.h"
 #include "protocol/refusal.h"
@@ -24,6 +25,9 @@ typedef enum {
     S_READS,      // The intent itself
     S_ASKS,       // The intent at its home
     S_COUNTS,     // Whether another slice has been prepared
+    S_CHECKS,     // Whether a part of an undecided transaction is prepared
+    S_EXCLUDES,   // That a part which is not prepared records an abort
+    S_DECIDES,    // That its home commits the transaction
     S_ABORTS,     // That its home aborts the transaction
     S_ENDS,       // That the intent is executed or removed
     S_READS_PARTS // Whether other parts of a committed transaction are left
@@ -47,7 +51,9 @@ typedef struct task {
     intent_t intent; // Points into `value`
     bytes_t home;    // The same
     uint64_t version, home_version;
-    mp_reader_t parts;  // Those that S_READS_PARTS has not reached
+    mp_reader_t parts;  // Those that S_CHECKS or S_READS_PARTS has not reached
+    bytes_t part;       // The one that S_CHECKS is at
+    uint32_t parts_count;
     uint32_t low, high; // The bounds of the binary search in S_COUNTS
 } intent_task_t;
 
@@ -117,23 +123,40 @@ resolver_ended (const resolver_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  Ending one intent. These functions return true if they have sent a request.
 
+//  If a transaction may have been acknowledged, the resolver acts only on what has the floor of replicas.
+//  Otherwise the loss of one disk could undo a step that another partition has relied on.
 static bool
 s_get (resolver_t *self, intent_task_t *task, s_step_t step, bytes_t key)
 {
-    commit_ask_t ask = { .op = step == S_READS_PARTS || step == S_COUNTS ? OP_EXISTS : OP_GET, .key = key };
+    static const options_t at_floor = { .given = OPT_minsync };
+    bool needs_floor = step != S_READS && task->intent.by_parts && !LEFT_OUT (parts_floor);
+    commit_ask_t ask = { .op = step == S_READS || step == S_ASKS ? OP_GET : OP_TTL,
+                         .key = key,
+                         .options = needs_floor ? &at_floor : nullptr };
     task->step = step;
     return self->ask (self->arg, &ask, task->mark);
 }
 
-//  Sends an EXEC that starts with the record `first`, which it frees.
+//  Interprets the reply to a TTL. Only the record of an abort has one.
+static bool
+s_has_no_intent (const reply_t *reply)
+{
+    return reply->status == ZGRID_NOTFOUND || (reply->status == ZGRID_OK && reply->value.integer >= 0);
+}
+
+//  Sends an EXEC that starts with the record `first`, which it frees. Unless `records` is NULL, it executes the
+//  part. An intent with `by_parts` brings its records itself.
 static bool
 s_exec (resolver_t *self, const intent_task_t *task, const intent_under_t *under,
         const intent_list_t *conditions, buf_t *first, const intent_list_t *records)
 {
+    static const options_t execute = { .given = OPT_execute };
+    bool is_stored = records && task->intent.by_parts;
     buf_t value = BUF_INIT;
-    intent_exec (&value, under, conditions, first, records);
+    intent_exec (&value, under, conditions, first, is_stored ? nullptr : records);
     commit_ask_t ask = { .op = OP_EXEC,
                          .key = under->key,
+                         .options = is_stored ? &execute : nullptr,
                          .value = { .kind = VALUE_TREE, .bytes = buf_bytes (&value) } };
     bool sent = !value.failed && self->ask (self->arg, &ask, task->mark);
     buf_clear (&value);
@@ -141,19 +164,30 @@ s_exec (resolver_t *self, const intent_task_t *task, const intent_under_t *under
     return sent;
 }
 
-//  Aborts the transaction, if the intent at its home still has this version.
+//  Replaces an intent with a decision, if it still has that version.
 static bool
-s_abort (resolver_t *self, intent_task_t *task, s_step_t step, uint64_t version)
+s_record (resolver_t *self, intent_task_t *task, s_step_t step, intent_under_t under, const intent_t *decision)
 {
     static const options_t life = { .given = OPT_px, .time = INTENT_GONE_MS };
-    buf_t aborted = BUF_INIT, put = BUF_INIT;
-    intent_write (&aborted, &(intent_t) { .state = INTENT_ABORTED });
-    value_t value = value_bytes (buf_bytes (&aborted));
-    wire_request (&put, 1, OP_PUT, intent_map (), &task->home, &value, &life);
-    put.failed = put.failed || aborted.failed;
-    buf_clear (&aborted);
+    bool commits = decision->state == INTENT_COMMITTED;
+    buf_t encoded = BUF_INIT, put = BUF_INIT;
+    intent_write (&encoded, decision);
+    value_t value = value_bytes (buf_bytes (&encoded));
+    wire_request (&put, 1, OP_PUT, intent_map (), &under.key, &value, commits ? nullptr : &life);
+    put.failed = put.failed || encoded.failed;
+    buf_clear (&encoded);
     task->step = step;
-    return s_exec (self, task, &(intent_under_t) { task->home, version }, NULL, &put, NULL);
+    return s_exec (self, task, &under, NULL, &put, commits ? &decision->records : nullptr);
+}
+
+static const intent_t s_aborted = { .state = INTENT_ABORTED };
+
+//  Aborts the transaction, if the intent at its home still has this version.
+static bool
+s_abort (resolver_t *self, intent_task_t *task, uint64_t version)
+{
+    s_step_t step = bytes_is (task->home, task->key) ? S_ENDS : S_ABORTS;
+    return s_record (self, task, step, (intent_under_t) { task->home, version }, &s_aborted);
 }
 
 //  Removes the intent if it is unchanged, and executes the records. Both lists may be NULL.
@@ -207,25 +241,55 @@ s_count_prepared (resolver_t *self, intent_task_t *task)
         return s_get (self, task, S_COUNTS, key);
     }
     if (task->low <= task->prepared || task->is_orphan)
-        return s_abort (self, task, bytes_is (task->home, task->key) ? S_ENDS : S_ABORTS, task->home_version);
+        return s_abort (self, task, task->home_version);
     task->prepared = task->low;
     task->due = task->asked_at + INTENT_PATIENCE_MS;
     return false;
 }
 
-//  A decision is never changed (invariant I9 in replication 12). The abort is conditional on this version of
-//  the home's intent, so it fails if the transaction commits meanwhile.
+//  Asks the next part whether it is prepared. If all are, the transaction commits.
 static bool
-s_abort_if_stalled (resolver_t *self, intent_task_t *task, const intent_t *home, uint64_t version)
+s_check_next_part (resolver_t *self, intent_task_t *task)
+{
+    if (mp_bytes (&task->parts, &task->part))
+        return s_get (self, task, S_CHECKS, task->part);
+    intent_t decision = { .state = INTENT_COMMITTED,
+                          .by_parts = true,
+                          .parts = { task->parts_count, buf_bytes (&task->home_parts) } };
+    return s_record (self, task, S_DECIDES, (intent_under_t) { task->home, task->home_version }, &decision);
+}
+
+//  A part that is missing may still be on its way, so it records an abort first. It may also have been executed
+//  already, but then the home has changed, and the abort fails there.
+static bool
+s_receive_check (resolver_t *self, intent_task_t *task, const reply_t *reply)
+{
+    if (!s_has_no_intent (reply))
+        return reply->status == ZGRID_OK && s_check_next_part (self, task);
+    if (LEFT_OUT (parts_excluded))
+        return s_abort (self, task, task->home_version);
+    uint64_t version = reply->status == ZGRID_OK ? reply->version : 0;
+    return s_record (self, task, S_EXCLUDES, (intent_under_t) { task->part, version }, &s_aborted);
+}
+
+//  A decision is never changed (invariant I9 in replication 12). It is conditional on this version of the
+//  home's intent, so it fails if somebody else decides meanwhile.
+static bool
+s_decide (resolver_t *self, intent_task_t *task, const intent_t *home, uint64_t version)
 {
     assert (home->state != INTENT_COMMITTED);
     task->home_version = version;
-    task->low = task->high = 0;
-    if (task->slice && !task->is_orphan) {
-        buf_reset (&task->home_parts);
-        buf_add (&task->home_parts, home->parts.bytes.data, home->parts.bytes.size);
-        task->high = home->parts.count;
+    task->parts_count = home->parts.count;
+    buf_reset (&task->home_parts);
+    buf_add (&task->home_parts, home->parts.bytes.data, home->parts.bytes.size);
+    if (task->home_parts.failed)
+        return false;
+    if (home->by_parts && !LEFT_OUT (parts_resolved)) {
+        task->parts = mp_of (buf_bytes (&task->home_parts));
+        return mp_skip (&task->parts) && s_check_next_part (self, task);
     }
+    task->low = 0;
+    task->high = task->slice && !task->is_orphan ? home->parts.count : 0;
     return s_count_prepared (self, task);
 }
 
@@ -244,7 +308,7 @@ s_receive_intent (resolver_t *self, intent_task_t *task, const reply_t *reply)
         return s_get (self, task, S_ASKS, task->home);
     return task->intent.state == INTENT_COMMITTED
                ? s_next_part (self, task)
-               : s_abort_if_stalled (self, task, &task->intent, task->version);
+               : s_decide (self, task, &task->intent, task->version);
 }
 
 static bool
@@ -252,11 +316,11 @@ s_receive_decision (resolver_t *self, intent_task_t *task, const reply_t *reply)
 {
     intent_t home;
     if (reply->status != ZGRID_OK)
-        return reply->status == ZGRID_NOTFOUND && s_abort (self, task, S_ABORTS, 0);
+        return reply->status == ZGRID_NOTFOUND && s_abort (self, task, 0);
     if (!intent_read (reply->value.bytes, &home))
-        return s_abort (self, task, S_ABORTS, reply->version);
+        return s_abort (self, task, reply->version);
     if (home.state == INTENT_PREPARED)
-        return s_abort_if_stalled (self, task, &home, reply->version);
+        return s_decide (self, task, &home, reply->version);
     return home.state == INTENT_COMMITTED ? s_execute (self, task) : s_end (self, task, NULL, NULL);
 }
 
@@ -274,10 +338,17 @@ s_continue (resolver_t *self, intent_task_t *task, const reply_t *reply)
             else
                 task->high = reply->status == ZGRID_NOTFOUND ? (task->low + task->high) / 2 : task->low;
             return s_count_prepared (self, task);
+        case S_CHECKS:
+            return s_receive_check (self, task, reply);
+        case S_EXCLUDES:
+            return reply->status == ZGRID_OK && s_abort (self, task, task->home_version);
+        case S_DECIDES: // After a MISMATCH, somebody else has decided
+            return (reply->status == ZGRID_OK || reply->status == ZGRID_MISMATCH)
+                   && s_get (self, task, S_READS, bytes_str (task->key));
         case S_ABORTS: // If the home has changed, the next try reads it again
             return reply->status == ZGRID_OK && s_end (self, task, NULL, NULL);
         case S_READS_PARTS:
-            return reply->status == ZGRID_NOTFOUND && s_next_part (self, task);
+            return s_has_no_intent (reply) && s_next_part (self, task);
         default:
             return false;
     }

@@ -2,6 +2,9 @@
 //  its home, and removed otherwise, after the home has recorded the abort. Several resolvers may work on one
 //  transaction, even while its committer still does: that may abort it, but never tears it.
 //
+//  An undecided transaction with `by_parts` may have been acknowledged. The resolver commits it if all parts
+//  are prepared, and aborts it only after making sure that one of them never will be (ADR 126).
+//
 //  Each intent is retried on its own until it is gone, so an unavailable partition delays only its own
 //  transactions.
 //  SPDX-License-Identifier: MPL-2.0

@@ -8,6 +8,7 @@
 #include "intents.h"
 
 #include "base/fault_rules.h"
+#include "data/partition/intent.h"
 #include "monitoring/statistics/stats.h"
 #include "storage/requests/parking.h"
 #include "transactions_impl.h"
@@ -112,6 +113,47 @@ intents_refuse (op_context_t *call, bool patient)
 }
 
 //  ------------------------------------------------------------------------------------------------
+//  Requests that look at many keys. They remember when they arrived, so later transactions cannot starve them.
+
+static constexpr uint64_t S_ANY_PARTITION = UINT64_MAX; // A topic for parking_signal
+static const wait_rules_t s_listing_rules = { .kind = WAIT_TRANSACTION };
+
+static uint64_t
+s_arrival (const op_context_t *call)
+{
+    const parked_t *parked = call_resumed (call, WAIT_TRANSACTION);
+    uint64_t time = call->moment.now;
+    if (parked)
+        memcpy (&time, parked->state, sizeof time);
+    return time;
+}
+
+bool
+intents_hide_acknowledged (op_context_t *call, partition_t *part)
+{
+    storage_t *self = call->storage;
+    bytes_t map = call->request->map;
+    return s_store (self, part) && !call->stale && !bytes_equal (map, intent_map ())
+           && !LEFT_OUT (parts_listed)
+           && lock_index_may_be_acknowledged (intents_index (self, part), hash_key (&self->secret, map),
+                                              s_arrival (call));
+}
+
+//  The wait ends well before a router would take the silence for a broken link.
+void
+intents_await_acknowledged (op_context_t *call)
+{
+    uint64_t arrival = s_arrival (call);
+    const wait_for_t wait = { &s_listing_rules, S_ANY_PARTITION, call->storage->config.silence / 2,
+                              sizeof arrival };
+    parked_t *parked = call_can_wait (call, WAIT_TRANSACTION) ? call_wait (call, &wait) : nullptr;
+    if (parked)
+        memcpy (parked->state, &arrival, sizeof arrival);
+    else
+        call_again (call, INTENTS_RETRY_MS);
+}
+
+//  ------------------------------------------------------------------------------------------------
 //  DESTROY
 
 void
@@ -151,6 +193,8 @@ intents_promised (const storage_t *self)
 void
 intents_wake (storage_t *self, const partition_t *part)
 {
-    if (self->waiting[WAIT_TRANSACTION])
-        parking_signal (self, part->id, 0);
+    if (!self->waiting[WAIT_TRANSACTION])
+        return;
+    parking_signal (self, part->id, 0);
+    parking_signal (self, S_ANY_PARTITION, 0);
 }

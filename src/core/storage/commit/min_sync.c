@@ -21,8 +21,7 @@ s_inspect_exec (const view_t *view, bytes_t value, strictest_map_t *strictest)
     reader = mp_of (records.bytes);
     if (wire_next_request (&reader, &first) != WIRE_RECORD || !bytes_equal (first.map, intent_map ()))
         return false;
-    if (first.value.kind != VALUE_BYTES || !intent_read (first.value.bytes, &intent)
-        || intent.state != INTENT_PREPARED)
+    if (!intent_of_preparation (&first, &intent))
         return true;
     intent_find_strictest_map (view, intent.conditions.bytes, intent.records.bytes, VIEW_COPIES_MAX,
                                strictest);

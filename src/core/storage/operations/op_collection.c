@@ -236,7 +236,7 @@ s_turn_to_schedule (op_context_t *call, collection_op_t *op, request_t *schedule
     if (!call_may_hold_jobs (call))
         return call_refuse (call, ZGRID_WRONGTYPE, COLLECTION_WRONG_TYPE);
     op->command = &job_commands[JOB_SCHEDULE];
-    op->due = call->moment.wall + call->options.delay;
+    op->due = call_as_of (call).wall + call->options.delay;
     op->tag = 0;
     op_wait_reschedule (call);
     return job_schedule_request (call, call->request, schedule) && gate_turn_to (call, schedule);

@@ -21,6 +21,7 @@
 #include "storage/commit/intents.h"
 #include "storage/commit/write_set.h"
 #include "storage/writes/logged_result.h"
+#include "protocol/feature.h"
 #include "protocol/op_options.h"
 #include "protocol/slot.h"
 #include "operations.h"
@@ -50,7 +51,12 @@ typedef struct {
     bool is_whole;       // It has the option `whole`
     bool has_guards;     // See operations.h
     bool needs_room;     // A record did not fit into the log entry beside values that were added for watchers
+    bool must_succeed;   // During a trial: the failure of any record refuses the request
     bytes_t reservation; // The key of the reservation whose locks it takes over, or empty
+    //  For an intent with `by_parts`
+    bool prepares_by_parts, executes_stored;
+    buf_t intent;        // A copy of its value
+    buf_t trial_replies; // Its transaction is acknowledged with these
 } s_exec_t;
 
 static bool
@@ -85,9 +91,9 @@ s_read_condition (mp_reader_t *reader, exec_item_t *item)
            && mp_bytes (reader, &item->request.key) && mp_uint (reader, &item->version);
 }
 
-//  Adds what the intent contains. False: replied.
+//  Appends the intent's records and conditions to the items. Returns false after replying.
 static bool
-s_read_intent (s_exec_t *self, bytes_t key, const intent_t *intent)
+s_add_items (s_exec_t *self, const intent_t *intent)
 {
     op_context_t *call = self->call;
     uint32_t count = self->conditions + self->records;
@@ -109,6 +115,19 @@ s_read_intent (s_exec_t *self, bytes_t key, const intent_t *intent)
         if (!intent_next_condition (&conditions, &request->map, &request->key))
             return s_refuse (call, ZGRID_MALFORMED, "an intent's conditions cannot be read");
     }
+    return true;
+}
+
+//  Takes note of the intent that a record prepares. Returns false after replying.
+static bool
+s_read_intent (s_exec_t *self, uint32_t record, const intent_t *intent)
+{
+    bytes_t key = self->items[self->conditions + record].request.key;
+    if (intent->by_parts && record != 0)
+        return s_refuse (self->call, ZGRID_MALFORMED, "an intent must be stored by the first record");
+    if (!s_add_items (self, intent))
+        return false;
+    self->prepares_by_parts = intent->by_parts;
     self->later = intent->records.count;
     self->later_conditions = intent->conditions.count;
     self->patient = intent->patient;
@@ -136,13 +155,58 @@ s_find_intents (s_exec_t *self)
         self->writes_intent = true;
         if (at == self->records - 1 && (at || self->conditions) && intent_ends_reservation (request))
             self->reservation = request->key;
-        else if (request->op != OP_PUT || request->value.kind != VALUE_BYTES
-                 || !intent_read (request->value.bytes, &intent) || intent.state != INTENT_PREPARED)
+        else if (!intent_of_preparation (request, &intent))
             self->ends = self->ends || at == 0;
-        else if (!s_read_intent (self, request->key, &intent))
+        else if (!s_read_intent (self, at, &intent))
             return false;
     }
     return true;
+}
+
+//  For the option `execute`: adds the records of the intent that the only record ends. They are copied, because
+//  the intent is gone when they run. Returns false after replying.
+static bool
+s_read_stored (s_exec_t *self)
+{
+    op_context_t *call = self->call;
+    intent_t intent;
+    if (!self->ends || self->records != 1)
+        return s_refuse (call, ZGRID_MALFORMED, "the option execute needs one record, which ends an intent");
+    call_turn_to (call, &self->items[self->conditions].request);
+    call->request = self->asked;
+    const entry_t *entry = call->place.entry;
+    if (entry)
+        buf_add (&self->intent, entry_value (entry).data, entry_value (entry).size);
+    if (self->intent.failed)
+        return call_refuse_no_memory (call);
+    if (!entry || !intent_read (buf_bytes (&self->intent), &intent) || intent.state != INTENT_PREPARED)
+        return true; // The condition on its version will fail
+    intent.conditions.count = 0;
+    if (!s_add_items (self, &intent))
+        return false;
+    self->records += intent.records.count;
+    self->executes_stored = true;
+    //  A new primary does not know when the intent was prepared, so relative TTLs end later there.
+    uint64_t prepared_at = lock_index_prepared_at (intents_index (call->storage, call->partition),
+                                                   &call->storage->secret, entry);
+    if (!LEFT_OUT (parts_moment))
+        call->as_of = (timestamps_t) { prepared_at ? prepared_at : call->moment.now, intent.wall };
+    return true;
+}
+
+//  Such an EXEC is answered below min_sync too, as single reads are. Before level 8, routers rely on the refusal.
+static bool
+s_only_reads (const s_exec_t *self)
+{
+    const op_context_t *call = self->call;
+    const view_t *view = call->storage->cluster.view;
+    for (uint32_t at = 0; at < self->records; at++) {
+        unsigned op = self->items[self->conditions + at].request.op;
+        if (op_info (op)->writes || op_has_trait (op, TRAIT_GUARD))
+            return false;
+    }
+    return self->asked->op == OP_EXEC && !(call->options.given & (OPT_minsync | OPT_fence | OPT_result)) && view
+           && view->level >= FEATURE_ONE_ROUND;
 }
 
 //  Parses the value of EXEC. False: malformed, and replied.
@@ -179,9 +243,10 @@ s_read (s_exec_t *self)
     for (uint32_t at = 0; at < self->records; at++)
         if (wire_next_request (&records, &self->items[self->conditions + at].request) != WIRE_RECORD)
             return s_refuse (call, ZGRID_MALFORMED, why);
-    if (!s_find_intents (self))
+    if (!s_find_intents (self) || (call->options.given & OPT_execute && !s_read_stored (self)))
         return false;
     call->is_below_min_sync = false;
+    call->only_reads = s_only_reads (self);
     call->decided = self->ends;
     return true;
 }
@@ -203,7 +268,7 @@ exec_check_place (op_context_t *call, const request_t *request)
         return true;
     if (view_map (view, request->map)->mode == MAP_AP)
         return s_refuse (call, ZGRID_NOT_IN_AP_MODE, "a map in ap mode has no transactions");
-    if (min_sync_is_met (self, call->partition, request->map))
+    if (call->only_reads || min_sync_is_met (self, call->partition, request->map))
         return true;
     call->is_below_min_sync = true;
     return call->decided || call_refuse_min_sync (call, request->map);
@@ -426,7 +491,7 @@ s_abort (s_exec_t *self, unsigned op, bytes_t encoded)
     //  A full disk still takes deletions, which must not happen without the writes that go with them.
     bool lacks_space = call->status == ZGRID_NOMEM || call->status == ZGRID_UNAVAILABLE;
     if (!is_temporary && !awaits_disk && !breaks_commit && !self->needs_room && !lacks_space && !self->brief
-        && !call->storage->write_set->is_trial)
+        && !self->must_succeed)
         return false;
     refusal_t reason = REFUSAL_NONE;
     if (wire_next_reply (&reader, &reply) == WIRE_RECORD) {
@@ -465,6 +530,19 @@ s_run_record (const s_exec_t *self, const request_t *request, buf_t *replies)
     call->request = self->asked;
 }
 
+//  Runs a record of an intent with `by_parts`. It makes the same random choices in the trial as later, on
+//  whichever member.
+static void
+s_run_repeatably (const s_exec_t *self, const request_t *request, uint32_t position, buf_t *replies)
+{
+    storage_t *storage = self->call->storage;
+    uint64_t random = storage->random;
+    if (!LEFT_OUT (parts_random))
+        storage->random = hash_mix (hash_bytes (self->items[self->conditions].request.key) + position) | 1;
+    s_run_record (self, request, replies);
+    storage->random = LEFT_OUT (parts_random) ? hash_mix (storage->random) | 1 : random;
+}
+
 //  Returns false after refusing the EXEC.
 static bool
 s_run (s_exec_t *self, buf_t *replies)
@@ -472,8 +550,16 @@ s_run (s_exec_t *self, buf_t *replies)
     op_context_t *call = self->call;
     for (uint32_t at = 0; at < self->records; at++) {
         const request_t *request = &self->items[self->conditions + at].request;
+        bool is_stored = self->executes_stored && at > 0; // Its reply was sent after the trial
+        if (is_stored && !op_info (request->op)->writes)
+            continue;
+        if (is_stored)
+            buf_reset (replies);
         size_t start = replies->size;
-        s_run_record (self, request, replies);
+        if (is_stored)
+            s_run_repeatably (self, request, at - 1, replies);
+        else
+            s_run_record (self, request, replies);
         if (replies->failed)
             return call_refuse_no_memory (call);
         bool has_failed = call->status != ZGRID_OK && call->status != ZGRID_NOTFOUND;
@@ -488,24 +574,27 @@ s_run (s_exec_t *self, buf_t *replies)
         if (LEFT_OUT (exec_whole))
             call_split_group (call);
     }
-    return true;
+    buf_add (replies, self->trial_replies.data, self->trial_replies.size);
+    return !replies->failed || call_refuse_no_memory (call);
 }
 
 static void
 s_reply (const s_exec_t *self, const buf_t *replies, uint64_t result)
 {
     op_context_t *call = self->call;
-    size_t size = S_REPLY_HEAD + (self->brief ? 0 : replies->size);
+    bool is_brief = self->brief || self->executes_stored;
+    size_t size = S_REPLY_HEAD + (is_brief ? 0 : replies->size);
     //  A retry needs the popped elements.
     if (call->keeps_result && call->has_session && !call_can_log_result (call, size))
         call_too_big (call, "a reply", size, "the limit for changes and replies together", VALUE_CEILING);
     else if (!buf_reserve (call->out, size)) {
         call->out->failed = false;
         call_refuse_no_memory (call);
-    } else if (self->brief)
+    } else if (is_brief)
         call_answer (call, ZGRID_OK, value_int ((int64_t) (result & INT64_MAX)), 0);
     else {
-        wire_reply_array (call->out, call->request->id, self->records, buf_bytes (replies), NULL);
+        uint32_t count = self->records + (self->trial_replies.size ? self->later : 0);
+        wire_reply_array (call->out, call->request->id, count, buf_bytes (replies), NULL);
         call->status = ZGRID_OK;
     }
 }
@@ -531,10 +620,10 @@ s_apply (s_exec_t *self, uint64_t result)
 //  ------------------------------------------------------------------------------------------------
 //  Trials
 
-//  Executes records and rolls them back. Leaves the last one's reply in `reply`. If one of them fails, it
-//  returns false after refusing the request.
+//  Executes records and rolls them back. With `must_succeed`, it leaves the last one's reply in `replies`, and
+//  otherwise all of them. Returns false after refusing the request.
 static bool
-s_try (s_exec_t *self, const exec_item_t *records, uint32_t count, buf_t *reply)
+s_try (s_exec_t *self, const exec_item_t *records, uint32_t count, bool must_succeed, buf_t *replies)
 {
     op_context_t *call = self->call;
     bool ok = true;
@@ -542,15 +631,26 @@ s_try (s_exec_t *self, const exec_item_t *records, uint32_t count, buf_t *reply)
     write_set_begin (call);
     call->logs_values = false;
     call->storage->write_set->is_trial = true;
+    self->must_succeed = must_succeed;
     for (uint32_t at = 0; ok && at < count; at++) {
-        buf_reset (reply);
-        s_run_record (self, &records[at].request, reply);
-        if (reply->failed)
+        const request_t *record = &records[at].request;
+        if (must_succeed)
+            buf_reset (replies);
+        size_t start = replies->size;
+        if (start > accepted_replies_max (call->storage)) {
+            ok = s_refuse_long_replies (call);
+            break;
+        }
+        if (self->prepares_by_parts)
+            s_run_repeatably (self, record, at, replies);
+        else
+            s_run_record (self, record, replies);
+        if (replies->failed)
             ok = call_refuse_no_memory (call);
         else if (call->status != ZGRID_OK && call->status != ZGRID_NOTFOUND)
-            ok = !s_abort (self, records[at].request.op, buf_bytes (reply));
+            ok = !s_abort (self, record->op, bytes_after (buf_bytes (replies), start));
     }
-    call->storage->write_set->is_trial = false;
+    self->must_succeed = call->storage->write_set->is_trial = false;
     write_set_close (call, false);
     return ok;
 }
@@ -569,16 +669,33 @@ static bool
 s_try_intent (s_exec_t *self)
 {
     const exec_item_t *records = self->items + self->conditions + self->records;
+    if (self->prepares_by_parts && !self->is_native) {
+        self->call->has_overwritten = true; // A retry cannot read the replies again, so they must be kept
+        return s_try (self, records, self->later, false, &self->trial_replies);
+    }
     bool may_fail = false;
     for (uint32_t at = 0; self->is_native && !may_fail && at < self->later; at++)
         may_fail = s_may_fail (&records[at].request);
     if (!may_fail || LEFT_OUT (intent_trial))
         return true;
     buf_t reply = BUF_INIT;
-    bool ok = s_try (self, records, self->later, &reply);
+    bool ok = s_try (self, records, self->later, true, &reply);
     buf_clear (&reply);
     self->call->saw = self->call->partition->sequence;
     return ok;
+}
+
+//  Stores the time of the trial in the intent. Returns false after replying.
+static bool
+s_date_intent (s_exec_t *self)
+{
+    if (!self->prepares_by_parts)
+        return true;
+    bytes_t *value = &self->items[self->conditions].request.value.bytes;
+    buf_add (&self->intent, value->data, value->size);
+    intent_set_wall (&self->intent, self->call->moment.wall);
+    *value = buf_bytes (&self->intent);
+    return !self->intent.failed || call_refuse_no_memory (self->call);
 }
 
 //  A router's PREVIEW asks only whether a part of a transaction would succeed.
@@ -587,7 +704,7 @@ s_preview (s_exec_t *self)
 {
     op_context_t *call = self->call;
     buf_t encoded = BUF_INIT;
-    if (s_try (self, self->items + self->conditions, self->records, &encoded)) {
+    if (s_try (self, self->items + self->conditions, self->records, true, &encoded)) {
         mp_reader_t reader = mp_of (buf_bytes (&encoded));
         reply_t last = { .status = ZGRID_OK };
         if (self->records && !bytes_equal (self->asked->map, intent_map ()))
@@ -723,15 +840,17 @@ s_perform (s_exec_t *self, uint64_t result)
     op_context_t *call = self->call;
     if (self->asked->op == OP_PREVIEW)
         s_preview (self);
-    else if (s_try_intent (self))
+    else if (s_date_intent (self) && s_try_intent (self))
         s_apply (self, result);
     if (self->needs_room) {
         call->out->size = call->out_at;
         s_apply (self, result);
     }
     call->saw = sooner (call->saw, call->partition->sequence); // A change that it saw may have been undone
-    if (self->writes_intent)
+    if (self->writes_intent) {
         call->partition->locked_keys.next_promise = self->promise;
+        call->partition->locked_keys.next_prepared_at = call->moment.now;
+    }
     if (self->writes_intent || !call->storage->cluster.waits)
         intents_publish (call->storage, call->partition);
 }
@@ -813,4 +932,6 @@ exec_operation (op_context_t *call, op_fn *const handlers[OP_LIMIT])
     call->request = exec.asked;
     call_finish (call);
     mem_free (exec.items);
+    buf_clear (&exec.intent);
+    buf_clear (&exec.trial_replies);
 }

@@ -9,6 +9,7 @@
 #include "storage/feeds/poll_wait.h"
 #include "storage/feeds/replica_history.h"
 #include "data/collections/collection.h"
+#include "storage/commit/intents.h"
 #include "storage/commit/replicated_log.h"
 #include "protocol/size_ceilings.h"
 #include "monitoring/statistics/stats.h"
@@ -586,6 +587,26 @@ s_check_request (op_context_t *call, watch_poll_t *request)
     return call->partition != NULL;
 }
 
+//  A watch that opens, or claims to be up to date, must come after the transactions that were acknowledged. With
+//  whole commits, the router waits for them (replication 17, rule 28). Returns false after replying or parking.
+static bool
+s_pass_intents (op_context_t *call, const watch_poll_t *request)
+{
+    if (request->wants_commits || request->measures || request->sweep)
+        return true;
+    bool may_wait = call->options.given & OPT_wait && call->options.wait;
+    for (uint32_t at = 0; at < request->count; at++) {
+        watch_span_t span = watch_poll_span (request, at);
+        partition_t *part = replica_find (call->storage, span.partition);
+        if (part && (!may_wait || span.seq == 0) && replica_serves (call->storage, part)
+            && intents_hide_acknowledged (call, part)) {
+            intents_await_acknowledged (call);
+            return false;
+        }
+    }
+    return true;
+}
+
 void
 op_poll (op_context_t *call)
 {
@@ -593,7 +614,7 @@ op_poll (op_context_t *call)
     watch_poll_t request = { .count = 0 };
     //  A poll that has waited must deliver its advanced spans, and reports each partition's state itself.
     const parked_t *resumed = call_resumed (call, WAIT_CHANGES);
-    if (!s_check_request (call, &request) || (!resumed && !call_admit (call)))
+    if (!s_check_request (call, &request) || (!resumed && !(call_admit (call) && s_pass_intents (call, &request))))
         return;
     s_poll_t poll = { .storage = storage,
                       .map = call->request->map,

@@ -351,6 +351,21 @@ s_operate (op_context_t *call)
         call_answer (call, ZGRID_OK, value_int ((int64_t) sum), 0);
 }
 
+//  Returns false after replying or parking the call.
+static bool
+s_pass_intents (op_context_t *call, uint32_t first, uint32_t count)
+{
+    if (call->request->op == OP_DESTROY)
+        return intents_admit_destroy (call, first, count);
+    for (uint32_t local = first; local < first + count; local++)
+        if (intents_hide_acknowledged (call, &call->storage->partitions[local])) {
+            call->partition = &call->storage->partitions[local];
+            intents_await_acknowledged (call);
+            return false;
+        }
+    return true;
+}
+
 void
 op_partition (op_context_t *call)
 {
@@ -366,7 +381,7 @@ op_partition (op_context_t *call)
             call_refuse_min_sync (call, call->request->map);
             return;
         }
-        if (call->request->op == OP_DESTROY && !intents_admit_destroy (call, 0, self->local_partitions))
+        if (!s_pass_intents (call, 0, self->local_partitions))
             return;
         s_operate (call);
         call_finish_all (call);
@@ -382,7 +397,7 @@ op_partition (op_context_t *call)
     }
     uint32_t local = (uint32_t) (options->partition / self->config.actors);
     call->partition = &self->partitions[local];
-    if (!call_admit (call) || (call->request->op == OP_DESTROY && !intents_admit_destroy (call, local, 1)))
+    if (!call_admit (call) || !s_pass_intents (call, local, 1))
         return;
     call->saw = call->before = call->partition->sequence;
     s_operate (call);

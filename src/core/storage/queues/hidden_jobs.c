@@ -138,7 +138,7 @@ s_has_past_expiry (const op_context_t *call)
 {
     const options_t *options = &call->options;
     return options->given & (OPT_exat | OPT_pxat)
-           && options->time <= call->moment.wall / (options->given & OPT_exat ? 1000 : 1);
+           && options->time <= call_as_of (call).wall / (options->given & OPT_exat ? 1000 : 1);
 }
 
 static bool

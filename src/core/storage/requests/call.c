@@ -166,19 +166,21 @@ call_deadline (op_context_t *call, uint64_t otherwise, uint64_t *deadline, bool 
         return true;
     if (options->given & (OPT_ex | OPT_exat) && ckd_mul (&time, time, UINT64_C (1000)))
         time = UINT64_MAX;
-    if (options->given & (OPT_exat | OPT_pxat)) {
-        if (time <= call->moment.wall) {
+    bool is_absolute = options->given & (OPT_exat | OPT_pxat);
+    if (is_absolute) {
+        if (time <= call_as_of (call).wall) {
             *past = true;
             return true;
         }
-        time -= call->moment.wall;
+        time = time > call->moment.wall ? time - call->moment.wall : 1;
     } else if (time == 0)
         return call_malformed (call, "the TTL must be greater than 0");
     if (time > WIRE_TTL_MAX) {
         call->storage->stats->toobig++;
         return call_refuse (call, ZGRID_TOOBIG, "the TTL is longer than 100 years");
     }
-    *deadline = call->moment.now + storage_extend_ttl (options, time, call->moment.wall);
+    time = storage_extend_ttl (options, time, call->moment.wall);
+    *deadline = is_absolute ? call->moment.now + time : call_deadline_after (call, time);
     return true;
 }
 

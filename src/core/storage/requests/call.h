@@ -38,6 +38,7 @@ typedef struct op_context {
     change_kind_t change;   // The kind with which it is logged
     bool decided;           // It ends a transaction that has been decided: nothing may prevent that
     bool is_below_min_sync; // Valid with `decided`: one of its maps has too few replicas
+    bool only_reads;        // It is an EXEC that needs no min_sync
     bool moves_oversize;    // It is an EXEC with the option `oversize` (request_limits.h)
     bool frees;             // It frees space, so a full disk does not prevent it
     bool is_quiet;          // The change does not concern the requests that wait for its key
@@ -51,6 +52,7 @@ typedef struct op_context {
     uint64_t group_copies;  // And of the strings that were copied only to make them mutable
     bool logs_values;       // Then: a new TTL is logged with its value for watchers, as far as there is room
     bool has_logged_value;
+    timestamps_t as_of;     // See call_as_of; zeros: its own moment
     size_t change_at;       // Then: offset of the last change in the log
     size_t entry_at;        // Offset of the entry in the log
     size_t result_room;     // Space reserved for the result in the entry
@@ -145,6 +147,20 @@ call_number (value_t value, int64_t *number);
 //  it is already over.
 bool
 call_deadline (op_context_t *call, uint64_t otherwise, uint64_t *deadline, bool *past);
+//  The moment from which a write's TTLs, delays and stream IDs count. For a transaction that was acknowledged
+//  when it was prepared, that is the earlier moment of its preparation.
+static inline timestamps_t
+call_as_of (const op_context_t *call)
+{
+    return call->as_of.wall ? call->as_of : call->moment;
+}
+//  The deadline for a TTL from that moment. It is never over yet, so that later records still see the entry.
+static inline uint64_t
+call_deadline_after (const op_context_t *call, uint64_t ttl)
+{
+    uint64_t deadline = call_as_of (call).now + ttl;
+    return deadline > call->moment.now ? deadline : call->moment.now + 1;
+}
 //  Continues the call with another record: its map, store and place; the entry may have expired.
 void
 call_turn_to (op_context_t *call, const request_t *request);

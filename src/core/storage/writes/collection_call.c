@@ -25,7 +25,7 @@ call_prepare_draft (op_context_t *call, collection_op_t *op, tree_draft_t *draft
     if (entry)
         op->stored.value = draft_view (entry);
     op->stored.is_unswept_hash = !op->stored.is_collection && call_type (call) == COLLECTION_HASH;
-    op->wall = call->moment.wall;
+    op->wall = call_as_of (call).wall;
     op->random = &storage->random;
     op->value_max = storage->config.value_max;
     op->reply_max = accepted_value_max (storage) + S_REPLY_SLACK;

@@ -16,7 +16,7 @@ call_usual_deadline (const op_context_t *call)
     if (call->options.given & OPT_mirror) // It gives each entry the source's TTL, or none
         return 0;
     uint64_t ttl = call->map ? call->map->ttl : view ? view_map (view, call->request->map)->ttl : 0;
-    return ttl ? call->moment.now + ttl : 0;
+    return ttl ? call_deadline_after (call, ttl) : 0;
 }
 
 uint64_t

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "logged_result.h"
 
+#include "data/partition/intent.h"
 #include "data/partition/log_entry.h"
 #include "data/partition/result_template.h"
 #include "protocol/status.h"
@@ -51,21 +52,34 @@ s_follows_write (mp_reader_t records, uint32_t count, const request_t *record)
 }
 
 static void
-s_refer_in_exec (s_template_t *self, const request_t *exec, const reply_t *reply)
+s_refer_in_records (s_template_t *self, const intent_list_t *list, mp_reader_t *replies)
 {
-    mp_reader_t records = mp_of (exec->value.bytes), replies = mp_of (reply->value.bytes);
-    uint32_t count;
-    if (!mp_array (&records, &count) || !mp_skip (&records) || !mp_array (&records, &count)
-        || !mp_array (&replies, &count))
-        return;
-    const mp_reader_t first = records;
+    mp_reader_t records = mp_of (list->bytes);
     request_t record;
     reply_t inner;
-    for (uint32_t at = 0; at < count && wire_next_request (&records, &record) == WIRE_RECORD
-                          && wire_next_reply (&replies, &inner) == WIRE_RECORD;
+    for (uint32_t at = 0; wire_next_request (&records, &record) == WIRE_RECORD
+                          && wire_next_reply (replies, &inner) == WIRE_RECORD;
          at++)
-        if (s_shows_large_value (&record, &inner) && !s_follows_write (first, at, &record))
+        if (s_shows_large_value (&record, &inner) && !s_follows_write (mp_of (list->bytes), at, &record))
             s_refer (self, &record, &inner);
+}
+
+//  The replies to a preparation may be followed by those of a trial of its intent.
+static void
+s_refer_in_exec (s_template_t *self, const request_t *exec, const reply_t *reply)
+{
+    mp_reader_t reader = mp_of (exec->value.bytes), replies = mp_of (reply->value.bytes);
+    intent_list_t records;
+    uint32_t count;
+    if (!mp_array (&reader, &count) || !mp_skip (&reader) || !intent_read_list (&reader, &records)
+        || !mp_array (&replies, &count))
+        return;
+    s_refer_in_records (self, &records, &replies);
+    request_t first;
+    intent_t intent;
+    reader = mp_of (records.bytes);
+    if (wire_next_request (&reader, &first) == WIRE_RECORD && intent_of_preparation (&first, &intent))
+        s_refer_in_records (self, &intent.records, &replies);
 }
 
 //  A snapshot leaves out the entries that change while it runs, but its sessions come later and bring their

@@ -325,7 +325,7 @@ call_admit (op_context_t *call)
     if (call->options.given & OPT_after && !s_follows_predecessor (call))
         return false;
     if (!op_info (call->request->op)->writes)
-        return !(call->options.given & OPT_fence) || s_has_min_sync (call);
+        return !(call->options.given & (OPT_fence | OPT_minsync)) || s_has_min_sync (call);
     if (!s_has_min_sync (call))
         return false;
     if (!s_accept_session (call))

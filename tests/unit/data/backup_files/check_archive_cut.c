@@ -13,10 +13,12 @@
 
 static archive_cut_t *s_cut;
 static buf_t s_log[2], s_selected[2];
+static bool s_by_parts;
 
 static void
 s_set_up (void)
 {
+    s_by_parts = false;
     s_cut = archive_cut_new (2, bytes_str (""));
     for (uint32_t partition = 0; partition < 2; partition++)
         archive_cut_begin (s_cut, partition, 0, 1000);
@@ -52,10 +54,11 @@ s_put (uint32_t partition, uint64_t number, const char *key)
 static buf_t
 s_intent (intent_state_t state)
 {
-    buf_t home = BUF_INIT, value = BUF_INIT;
-    wire_add_bytes (&home, bytes_str (HOME));
-    intent_write (&value, &(intent_t) { .state = state, .parts = { 1, buf_bytes (&home) } });
-    buf_clear (&home);
+    buf_t parts = BUF_INIT, value = BUF_INIT;
+    wire_add_bytes (&parts, bytes_str (HOME));
+    wire_add_bytes (&parts, bytes_str (PART));
+    intent_write (&value, &(intent_t) { .state = state, .by_parts = s_by_parts, .parts = { 2, buf_bytes (&parts) } });
+    buf_clear (&parts);
     return value;
 }
 
@@ -129,6 +132,18 @@ TEST (only_the_last_write_to_each_node_is_kept)
     s_fetch (6);
     archive_changes_compact (&s_selected[0], &secret);
     ck_assert_str_eq (s_selected_keys (), "k k k c k a k b ");
+}
+
+//  If both parts are prepared at the barrier, the transaction may have been acknowledged.
+TEST_LOOP (a_transaction_by_parts_needs_no_decision, 0, 2)
+{
+    s_by_parts = true;
+    s_log_transaction ();
+    archive_cut_set_barrier (s_cut, (const uint64_t[]) { 1, (uint64_t) _i });
+    for (unsigned round = 0; round < 2 && !archive_cut_settle (s_cut); round++)
+        s_fetch (4);
+    ck_assert (archive_cut_settle (s_cut));
+    ck_assert_str_eq (s_selected_keys (), _i ? "ann bob " : "");
 }
 
 TEST (an_undecided_transaction_is_left_out)
