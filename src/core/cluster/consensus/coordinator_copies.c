@@ -8,6 +8,7 @@
 #define S_BLOCKED_ENOUGH 8
 #define S_BYTE_MOVES 8      // Moves for balancing bytes that one draft begins, because each takes a search
 #define S_RETURNED_MOVES 32 // Copies that a returned member brings up to date at the same time
+static constexpr uint64_t S_SMALL_BYTES = 1 << 20;
 
 //  Copies and handovers in progress, while a draft is made.
 typedef struct {
@@ -285,8 +286,17 @@ s_fit (const moving_t *moving, uint32_t partition, node_id_t planned)
     return 0;
 }
 
-//  Adds the planned learner of a partition if source and target are below their limits. Those for a returned
-//  copy are higher: little is sent, and most of its time is spent waiting for views.
+static bool
+s_is_small_and_urgent (const moving_t *moving, uint32_t partition)
+{
+    const view_t *view = moving->draft->view;
+    return moving->loads && moving->loads->sizes[partition].bytes <= S_SMALL_BYTES
+           && s_is_below_floor (view, &view->parts[partition]);
+}
+
+//  Adds the planned learner of a partition if source and target are below their limits. These are higher for
+//  a returned replica, and for a small partition that rejects writes. Little is sent for those, and most of
+//  their time is spent waiting for views.
 static void
 s_learn (moving_t *moving, uint32_t partition, bool is_missing)
 {
@@ -297,10 +307,11 @@ s_learn (moving_t *moving, uint32_t partition, bool is_missing)
     uint32_t most = s_moves_max (moving);
     if (!node && !returned)
         return;
-    if (returned) {
-        node = returned;
+    if (returned || s_is_small_and_urgent (moving, partition))
         most = most > S_RETURNED_MOVES ? most : S_RETURNED_MOVES;
-    } else if (node == part->standby)
+    if (returned)
+        node = returned;
+    else if (node == part->standby)
         node = s_instead_of_standby (moving, partition);
     if (!returned && is_missing && moving->loads)
         node = s_fit (moving, partition, node);
