@@ -113,6 +113,14 @@ s_executes_stored (const commit_t *self)
            && (self->state == COMMIT_DECIDING || self->state == COMMIT_FINISHING);
 }
 
+//  True if the next step, or the reply to the client, relies on this one having the floor of replicas.
+static bool
+s_needs_floor (const commit_t *self)
+{
+    return s_executes_stored (self) || (self->state == COMMIT_WITHDRAWING && self->by_parts)
+           || (self->state == COMMIT_AWAITING && self->has_minsync_option);
+}
+
 //  An intent can be removed only once, and its key is never reused. Repeating the step that finishes a part
 //  is therefore harmless too, unless the replies of its records are needed.
 static bool
@@ -135,8 +143,8 @@ s_send (commit_t *self, const commit_part_t *part, const uint64_t *result)
                          .value = { .kind = VALUE_TREE, .bytes = buf_bytes (&self->scratch.exec) },
                          .until = has_deadline ? self->until : 0,
                          .repeatable = s_is_repeatable (self) };
-    if (s_executes_stored (self) || (self->state == COMMIT_AWAITING && self->has_minsync_option)) {
-        options.given = self->state == COMMIT_AWAITING ? OPT_minsync : OPT_execute;
+    if (s_needs_floor (self)) {
+        options.given = OPT_minsync | (s_executes_stored (self) ? OPT_execute : 0);
         ask.options = &options;
     } else if (result) {
         bool has_session = self->has_session && self->state != COMMIT_DECIDING;

@@ -126,13 +126,18 @@ resolver_ended (const resolver_t *self)
 //  If a transaction may have been acknowledged, the resolver acts only on what has the floor of replicas.
 //  Otherwise the loss of one disk could undo a step that another partition has relied on.
 static bool
+s_needs_floor (const intent_task_t *task)
+{
+    return task->intent.by_parts && !LEFT_OUT (parts_floor);
+}
+
+static bool
 s_get (resolver_t *self, intent_task_t *task, s_step_t step, bytes_t key)
 {
     static const options_t at_floor = { .given = OPT_minsync };
-    bool needs_floor = step != S_READS && task->intent.by_parts && !LEFT_OUT (parts_floor);
     commit_ask_t ask = { .op = step == S_READS || step == S_ASKS ? OP_GET : OP_TTL,
                          .key = key,
-                         .options = needs_floor ? &at_floor : nullptr };
+                         .options = step != S_READS && s_needs_floor (task) ? &at_floor : nullptr };
     task->step = step;
     return self->ask (self->arg, &ask, task->mark);
 }
@@ -150,13 +155,13 @@ static bool
 s_exec (resolver_t *self, const intent_task_t *task, const intent_under_t *under,
         const intent_list_t *conditions, buf_t *first, const intent_list_t *records)
 {
-    static const options_t execute = { .given = OPT_execute };
     bool is_stored = records && task->intent.by_parts;
+    options_t options = { .given = (is_stored ? OPT_execute : 0) | (s_needs_floor (task) ? OPT_minsync : 0) };
     buf_t value = BUF_INIT;
     intent_exec (&value, under, conditions, first, is_stored ? nullptr : records);
     commit_ask_t ask = { .op = OP_EXEC,
                          .key = under->key,
-                         .options = is_stored ? &execute : nullptr,
+                         .options = options.given ? &options : nullptr,
                          .value = { .kind = VALUE_TREE, .bytes = buf_bytes (&value) } };
     bool sent = !value.failed && self->ask (self->arg, &ask, task->mark);
     buf_clear (&value);

@@ -42,7 +42,7 @@ min_sync_check_reply (op_context_t *call)
         ends_intent = s_inspect_exec (view, request->value.bytes, &strictest);
     else if (call->options.given & OPT_into)
         strictest.min_sync = view_min_sync (view, call->options.into);
-    if (call->partition->primary.others_count + 1U >= strictest.min_sync)
+    if (call->partition->primary.others_count + 1U >= strictest.min_sync && !min_sync_lacks_floor (call))
         return;
     call->out->size = call->out_at;
     if (ends_intent)

@@ -22,6 +22,16 @@ min_sync_is_met (const storage_t *self, const partition_t *part, bytes_t map)
            || part->primary.others_count + 1U >= view_min_sync (self->cluster.view, map);
 }
 
+//  The map of intents has no min_sync, but a request can ask for the cluster's floor. Returns true if the call
+//  does, and its partition is below that.
+static inline bool
+min_sync_lacks_floor (const op_context_t *call)
+{
+    const view_t *view = call->storage->cluster.view;
+    return call->options.given & OPT_minsync && view
+           && call->partition->primary.others_count + 1U < view_floor (view);
+}
+
 //  Replaces the call's reply with MAYBE if any map that its request names has too few replicas. This is for
 //  requests that cannot be refused beforehand: retries, and the steps that end a transaction.
 void

@@ -245,7 +245,7 @@ s_read (s_exec_t *self)
             return s_refuse (call, ZGRID_MALFORMED, why);
     if (!s_find_intents (self) || (call->options.given & OPT_execute && !s_read_stored (self)))
         return false;
-    call->is_below_min_sync = false;
+    call->is_below_min_sync = min_sync_lacks_floor (call);
     call->only_reads = s_only_reads (self);
     call->decided = self->ends;
     return true;

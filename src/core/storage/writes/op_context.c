@@ -324,8 +324,10 @@ call_admit (op_context_t *call)
         return false;
     if (call->options.given & OPT_after && !s_follows_predecessor (call))
         return false;
+    if (!op_info (call->request->op)->writes && min_sync_lacks_floor (call))
+        return call_refuse_min_sync (call, call->request->map);
     if (!op_info (call->request->op)->writes)
-        return !(call->options.given & (OPT_fence | OPT_minsync)) || s_has_min_sync (call);
+        return !(call->options.given & OPT_fence) || s_has_min_sync (call);
     if (!s_has_min_sync (call))
         return false;
     if (!s_accept_session (call))
