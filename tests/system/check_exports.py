@@ -259,6 +259,51 @@ def overwrites_jobs_only_if_asked(server):
         server.expect("default", queue, [], 0, 0)
 
 
+def script(text, *keys):
+    """`c` calls a command. The empty loop makes the script too long to run in place, so it works on copies of its keys."""
+    start = b"local c, q, r, s = redis.call, unpack(KEYS) for _ = 1, 1e6 do end"
+    return b'EVAL "%s %s" %d %s' % (start, text, len(keys), b" ".join(keys))
+
+
+def follows_long_scripts(server):
+    server.fill("default", b"late", [])
+    server.redis(script(b"for n = 1, 10001 do c('SET', r, n) end c('DEL', q)", b"late", b"filler"))
+    server.expect("default", b"late", [], 0, 0)
+    server.fill("default", b"lasting", ["third"])
+    for change, names in (b"c('EXPIRE', q, 7200)", (b"lasting", b"expiring")), (b"c('PERSIST', q)", (b"expiring", b"lasting")):
+        server.redis(script(change + b" c('RENAME', q, r)", *names))
+        ttl = int(server.redis(b"TTL {%s}.zgrid-delayed" % names[1])[0][1:])
+        check(ttl > 0 if b"EXPIRE" in change else ttl == -1, "the delayed jobs of %r have the TTL %d" % (names[1], ttl))
+
+
+def follows_refilled_queues(server):
+    """A list that takes the key of a queue without ready jobs has that queue's other jobs."""
+    moved, fresh = (["first", "second", "new"], 0, 1), (["new"], 0, 0)
+    cases = [(["third"], b"c('LPOP', q) c('RPUSH', q, 'new')", moved), ([], b"c('RPUSH', q, 'new')", moved),
+             ([], b"c('EXPIRE', q, 0) c('RPUSH', q, 'new')", moved), ([], b"c('RPUSH', s, 'new') c('RENAMENX', s, q)", moved),
+             ([], b"c('RPUSH', q, 'new') c('RENAME', q, s) c('RENAME', s, q)", moved),
+             (b"SETNX %s text", b"c('GETDEL', q) c('RPUSH', q, 'new')", moved),
+             (b"SADD %s member", b"c('SPOP', q) c('RPUSH', q, 'new')", moved),
+             ([], b"c('DEL', q) c('RPUSH', q, 'new')", fresh), ([], b"c('RPUSH', s, 'new') c('RENAME', s, q)", fresh),
+             ([], b"c('RPUSH', s, 'new') c('SORT', s, 'ALPHA', 'STORE', q)", fresh),
+             ([], b"c('SADD', s, 'x') c('RENAME', s, q) c('SPOP', q) c('RPUSH', q, 'new')", fresh)]
+    for tag, (at, (before, steps, expected)) in itertools.product((b"", b"{t}"), enumerate(cases)):
+        keys = [b"%s%s%d" % (tag, name, at) for name in (b"refilled", b"renamed", b"spare")]
+        server.fill("default", keys[0], [] if isinstance(before, bytes) else before)
+        if isinstance(before, bytes):
+            server.redis(before % keys[0])
+        server.redis(script(steps + b" c('RENAME', q, r)", *keys))
+        server.expect("default", keys[0], [], 0, 0)
+        server.expect("default", keys[1], *expected)
+        check(expected == fresh or server.peer.ask("QUERY", "default", keys[1], ["ISQUEUE"]).value, "%r is no queue" % keys[1])
+    for number, (route, tag) in enumerate(itertools.product(ROUTES, (b"", b"{t}"))):  # No lease marks these lists as queues
+        queue, renamed = (b"%s%s%d" % (tag, name, number) for name in (b"delayed", b"delayed-elsewhere"))
+        server.peer.ask("UPDATE", "default", queue, ["RPUSH", "later"], {"queue": True, "delay": 3600000})
+        server.redis(b"RPUSH %s new" % queue, *route(b"RENAME %s %s" % (queue, renamed)))
+        server.expect("default", queue, [], 0, 0)
+        server.expect("default", renamed, ["new"], 0, 1)
+
+
 def scenario():
     with Disk(sync="no") as disk:
         disk.node.start("--data-dir", disk.data).ready()
@@ -266,7 +311,8 @@ def scenario():
                 socket.create_connection((disk.node.host, disk.node.client_port), 20 * PATIENCE) as connection:
             server = Server(disk, peer, connection)
             for test in (dumps_all_jobs, copies_leases_of_all_kinds, copies_busy_queues, fails_after_evictions,
-                         names_what_it_omits, reads_without_using, follows_redis_commands, overwrites_jobs_only_if_asked):
+                         names_what_it_omits, reads_without_using, follows_redis_commands, overwrites_jobs_only_if_asked,
+                         follows_long_scripts, follows_refilled_queues):
                 test(server)
 
 

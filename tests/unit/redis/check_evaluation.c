@@ -78,6 +78,30 @@ s_worker (bytes_t queue)
     s_acks += s_ask (OP_ACK, queue, receipt, s_ack_options).status == ZGRID_OK;
 }
 
+static void
+s_push_job (bytes_t queue, const char *job, uint64_t delay)
+{
+    buf_t words = BUF_INIT;
+    wire_add_array (&words, 2);
+    wire_add_text (&words, "RPUSH");
+    wire_add_text (&words, job);
+    const value_t value = { .kind = VALUE_TREE, .bytes = buf_bytes (&words) };
+    const options_t options = { .given = OPT_queue | (delay ? OPT_delay : 0), .delay = delay };
+    ck_assert_uint_eq (s_ask (OP_UPDATE, queue, value, options).status, ZGRID_OK);
+    buf_clear (&words);
+}
+
+//  "SWAP queue": the first time, the worker also takes another job.
+static void
+s_swap_lease (bytes_t queue)
+{
+    if (s_acks)
+        return;
+    s_worker (queue);
+    s_push_job (queue, "other", 0);
+    ck_assert_uint_eq (s_ask (OP_TAKE, queue, value_nil (), (options_t) { 0 }).status, ZGRID_OK);
+}
+
 //  "RIVAL key": a client of another member increments the key while the script runs, unless it is locked.
 static void
 s_rival (bytes_t key)
@@ -127,6 +151,8 @@ s_run (void *machine, const script_run_t *run, buf_t *reply)
             s_rival (args[1]);
         else if (bytes_equal (args[0], bytes_str ("WORKER")))
             s_worker (args[1]);
+        else if (bytes_equal (args[0], bytes_str ("SWAP")))
+            s_swap_lease (args[1]);
         else if (bytes_equal (args[0], bytes_str ("TICK")))
             s_rig.moment.now += 600;
         else if (bytes_equal (args[0], bytes_str ("DERIVE")) ? !s_derive (run, &last)
@@ -226,23 +252,10 @@ TEST (a_read_of_one_key_needs_no_second_request)
 }
 
 static void
-s_push_job (const char *queue, uint64_t delay)
-{
-    buf_t words = BUF_INIT;
-    wire_add_array (&words, 2);
-    wire_add_text (&words, "RPUSH");
-    wire_add_text (&words, "job");
-    const value_t value = { .kind = VALUE_TREE, .bytes = buf_bytes (&words) };
-    const options_t options = { .given = OPT_queue | (delay ? OPT_delay : 0), .delay = delay };
-    ck_assert_uint_eq (s_ask (OP_UPDATE, bytes_str (queue), value, options).status, ZGRID_OK);
-    buf_clear (&words);
-}
-
-static void
 s_fill_queue (const char *queue, unsigned ready, unsigned leased, unsigned delayed)
 {
     for (unsigned count = 0; count < ready + leased + delayed; count++)
-        s_push_job (queue, count < delayed ? 60000 : 0);
+        s_push_job (bytes_str (queue), "job", count < delayed ? 60000 : 0);
     while (leased--) {
         mp_reader_t taken = mp_of (
             s_ask (OP_TAKE, bytes_str (queue), value_nil (), (options_t) { 0 }).value.bytes);
@@ -305,6 +318,18 @@ TEST_LOOP (a_lease_that_ends_during_a_move_is_not_copied, 0, 8)
     ck_assert_uint_eq (s_acks, 1);
     ck_assert_str_eq (s_jobs (other), delays ? "2 0 1" : "2 0 0");
     ck_assert_str_eq (s_jobs ("q"), !copies ? "0 0 0" : delays ? "1 1 1" : "1 1 0");
+}
+
+//  The queue has no key, and so no version, and it has one leased job both before and after the swap.
+TEST (a_refilled_queue_moves_the_jobs_that_are_leased_at_the_commit)
+{
+    const char *other = s_neighbor (false);
+    s_fill_queue ("q", 0, 1, 0);
+    s_ack_options = (options_t) { 0 };
+    ck_assert_str_eq (s_eval_on_queues ("SWAP q;RPUSH q new;RENAME q @;LINDEX @ 0", other),
+                      "$5\r\nother\r\n");
+    ck_assert_str_eq (s_jobs (other), "2 0 0");
+    ck_assert_str_eq (s_jobs ("q"), "0 0 0");
 }
 
 TEST_LOOP (a_script_moves_each_job_once, 0, 12)

@@ -222,7 +222,7 @@ s_add_leased_jobs (const replaced_key_t *target, const buf_t *push)
         return request_fail (target->request, "ERR the queue has too many leased jobs to move them; stop its "
                                               "workers, and try again when they have finished");
     value_t value = { .kind = VALUE_TREE, .bytes = buf_bytes (push) };
-    return s_change (target, OP_UPDATE, value, (options_t) { 0 }, LOG_CAUSE_STEP);
+    return s_change (target, OP_UPDATE, value, (options_t) { .given = OPT_queue }, LOG_CAUSE_STEP);
 }
 
 //  The source has no entry any more, and the option plain leaves its schedule to s_move_schedule.
@@ -249,19 +249,20 @@ s_load_schedule (redis_request_t *request, bytes_t queue, bool loads, buf_t *key
            || request_fail (request, REDIS_OOM);
 }
 
-//  Sets *is_queue, and prepares the schedules if `key` is a queue.
+//  Sets *is_list, and prepares the schedules if `key` is a list. Any list can have leased and delayed jobs,
+//  even if it is not marked as a queue, because it may have taken the key while no job was ready.
 static bool
-s_examine (const replaced_key_t *key, const grid_request_t *record, schedules_t *schedules, bool *is_queue)
+s_examine (const replaced_key_t *key, const grid_request_t *record, schedules_t *schedules, bool *is_list)
 {
     redis_request_t *request = key->request;
-    grid_request_t query = collection_record (request, COLLECTION_ISQUEUE, key->key, nullptr, 0,
+    grid_request_t query = collection_record (request, COLLECTION_LLEN, key->key, nullptr, 0,
                                               request_words (request));
     reply_t reply;
     query.map = key->map;
     if (!s_call (request, &query, &reply))
         return false;
-    *is_queue = reply.status == ZGRID_OK && reply.value.kind == VALUE_INT && reply.value.integer;
-    return !*is_queue
+    *is_list = reply.status == ZGRID_OK && reply.value.kind == VALUE_INT && reply.value.integer;
+    return !*is_list
            || (s_load_schedule (request, record->key, true, &schedules->source)
                && s_load_schedule (request, record->value.bytes, !(record->options->given & OPT_into),
                                    &schedules->target));
@@ -319,17 +320,17 @@ replacement_move (redis_request_t *request, const grid_request_t *record, reply_
                                     record->value.bytes, .cause = record->op,
                                     .keeps_jobs = options.given & OPT_nx };
     schedules_t schedules = { BUF_INIT, BUF_INIT };
-    bool is_in_place = request_is_in_place (request), in_pieces = false, is_queue = false, collides = false;
+    bool is_in_place = request_is_in_place (request), in_pieces = false, is_list = false, collides = false;
     options.given |= s_moves_jobs (request);
     move.options = &options;
-    bool good = (is_in_place || s_examine (&source, &move, &schedules, &is_queue))
-                && (!is_queue || !target.keeps_jobs
+    bool good = (is_in_place || s_examine (&source, &move, &schedules, &is_list))
+                && (!is_list || !target.keeps_jobs
                     || s_check_collision (&source, &target, &schedules, &collides));
     *reply = (reply_t) { .status = ZGRID_EXISTS };
     good = good && (collides || s_move (request, &move, reply, &in_pieces));
     if (good && reply->status == ZGRID_OK && is_in_place && in_pieces)
-        good = s_examine (&target, &move, &schedules, &is_queue);
-    if (good && reply->status == ZGRID_OK && is_queue) {
+        good = s_examine (&target, &move, &schedules, &is_list);
+    if (good && reply->status == ZGRID_OK && is_list) {
         const buf_t *push = request_leased_jobs (request, source.key);
         good = (!push || s_add_leased_jobs (&target, push)) && s_move_schedule (&target, move, &schedules)
                && (!push || record->op == OP_COPY || s_end_leases (&source));

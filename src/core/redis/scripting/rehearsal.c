@@ -10,6 +10,7 @@
 #include "base/text/args.h"
 #include "base/mem.h"
 #include "data/collections/collection.h"
+#include "protocol/feature.h"
 #include "protocol/queue_keys.h"
 #include "redis/connection/far_expiry.h"
 #include "redis/connection/connection_impl.h"
@@ -100,19 +101,46 @@ s_load_key (rehearsal_t *self, uint32_t database, bytes_t name)
     return true;
 }
 
-//  At the primary, deleting a queue also deletes its schedule. The copy catches up when it is needed.
+//  Gives the copy of a schedule the TTL that the copy of its queue has.
 static void
-s_drop_deleted_schedule (rehearsal_t *self, bytes_t name)
+s_copy_ttl (rehearsal_t *self, const read_key_t *queue, const read_key_t *schedule)
+{
+    static const options_t asked = { .given = OPT_withttl | OPT_far | OPT_nodes };
+    if (!gateway_map (self->gateway, queue->database, &self->map))
+        return;
+    grid_request_t record = { OP_GET, buf_bytes (&self->map), buf_bytes (&queue->name),
+                              true,   value_nil (),           &asked };
+    reply_t reply;
+    meta_t meta;
+    if (!rehearsal_execute_one (self, &record, &self->replies, &reply) || reply.status != ZGRID_OK
+        || !meta_decode (reply.meta, &meta) || !(meta.given & META_ttl) || meta.ttl == TTL_PENDING)
+        return;
+    options_t options = far_expiry_keep_ttl (meta.ttl);
+    options.given &= OPT_far;
+    record.op = meta.ttl < 0 ? OP_PERSIST : OP_PEXPIRE;
+    record.key = buf_bytes (&schedule->name);
+    record.value = meta.ttl < 0 ? value_nil () : value_int ((int64_t) options.time);
+    record.options = &options;
+    (void) rehearsal_execute_one (self, &record, &self->replies, &reply);
+}
+
+//  At the primary, deleting a queue or changing its TTL does the same to its schedule. The copy catches up
+//  when it is needed.
+static void
+s_update_schedule (rehearsal_t *self, uint32_t database, bytes_t name)
 {
     bytes_t owner = queue_key_of_schedule (name);
     if (owner.size == name.size)
         return;
-    read_key_t *queue = read_set_find (self->script->keys, self->caller.database, owner);
-    const read_key_t *schedule = read_set_find (self->script->keys, self->caller.database, name);
-    if (queue && queue->has_deleted_schedule && schedule) {
+    read_key_t *queue = read_set_find (self->script->keys, database, owner);
+    const read_key_t *schedule = read_set_find (self->script->keys, database, name);
+    if (!queue || !schedule)
+        return;
+    if (queue->has_deleted_schedule)
         (void) s_apply (self, OP_DEL, schedule);
-        queue->has_deleted_schedule = false;
-    }
+    else if (queue->has_changed_ttl)
+        s_copy_ttl (self, queue, schedule);
+    queue->has_deleted_schedule = queue->has_changed_ttl = false;
 }
 
 static bool
@@ -122,7 +150,7 @@ s_load_for_command (void *arg, bytes_t name)
     self->counts_changes = false;
     bool loaded = self->misses < self->script->keys_max && s_load_key (self, self->caller.database, name);
     if (loaded)
-        s_drop_deleted_schedule (self, name);
+        s_update_schedule (self, self->caller.database, name);
     self->counts_changes = true;
     return loaded;
 }
@@ -186,7 +214,7 @@ s_leased_jobs (void *arg, bytes_t queue)
     read_key_t *key = read_set_find (self->script->keys, self->caller.database, queue);
     if (!key || key->has_ended_leases)
         return nullptr;
-    key->has_copied_leases = true;
+    key->has_copied_leases = key->leased || self->format.level >= FEATURE_QUEUE_MOVES;
     return key->leased;
 }
 
@@ -554,14 +582,15 @@ s_destination (const rehearsal_t *self, const bytes_t *args, uint32_t count)
 
 //  COPY must see the delayed jobs of its destination, but can load keys only from its own database.
 static bool
-s_load_foreign_schedule (rehearsal_t *self, bytes_t source, bytes_t destination)
+s_load_foreign_schedule (rehearsal_t *self, bytes_t destination)
 {
-    const read_key_t *key = read_set_find (self->script->keys, self->caller.database, source);
-    if (self->destination == self->caller.database || !key || (key->version && !key->is_collection))
+    if (self->destination == self->caller.database)
         return true;
     buf_t name = BUF_INIT;
     bool is_valid = queue_key_with (destination, QUEUE_SCHEDULE, &name);
     bool is_loaded = !name.failed && (!is_valid || s_load_key (self, self->destination, buf_bytes (&name)));
+    if (is_valid && is_loaded)
+        s_update_schedule (self, self->destination, buf_bytes (&name));
     buf_clear (&name);
     return is_loaded;
 }
@@ -579,7 +608,7 @@ s_load (rehearsal_t *self, const command_t *command, const bytes_t *args, uint32
         if (is_destination)
             self->destination = s_destination (self, args, count);
         if (!s_load_key (self, is_destination ? self->destination : self->caller.database, name)
-            || (is_destination && !s_load_foreign_schedule (self, args[1], name)))
+            || (is_destination && !s_load_foreign_schedule (self, name)))
             return false;
     }
     return true;

@@ -3,15 +3,15 @@
 #include <zgrid_error.h>
 
 #include "data/collections/collection.h"
+#include "redis/connection/connection_impl.h"
 #include "redis/connection/far_expiry.h"
 #include "redis/node/gateway_context.h"
 #include "redis/connection/request_impl.h"
 #include "rehearsal_impl.h"
 #include "storage/operations/operations.h"
 #include "data/partition/log_entry.h"
+#include "protocol/queue_keys.h"
 #include "protocol/slot.h"
-
-#define S_REVOCATIONS_MAX 10000 // After this many changes, deletions of missing keys are left out
 
 //  Adds the changes that give a key the collection that its copy has.
 static bool
@@ -145,6 +145,14 @@ s_options_of (const request_t *request)
     return options_decode (request->options, &options, &why) ? options.given : 0;
 }
 
+//  The database of the key that a record writes. Only COPY can write to another one than the caller's.
+static uint32_t
+s_database_of (const rehearsal_t *self, const request_t *request, option_set_t given)
+{
+    bool is_foreign = given & OPT_into || !bytes_equal (request->map, buf_bytes (&self->connection->map));
+    return is_foreign ? self->destination : self->caller.database;
+}
+
 //  A later RENAME or COPY in this run must not bring back the jobs that this record deletes at the primary.
 static void
 s_note_deleted_jobs (const rehearsal_t *self, const request_t *request)
@@ -155,14 +163,28 @@ s_note_deleted_jobs (const rehearsal_t *self, const request_t *request)
     option_set_t given = s_options_of (request);
     if (is_move ? given & OPT_nx : given & OPT_whole || (request->op == OP_PUT && given & OPT_nx))
         return;
-    read_key_t *key = read_set_find (self->script->keys,
-                                     given & OPT_into ? self->destination : self->caller.database,
-                                     is_move ? request->value.bytes : request->key);
-    if (!key)
+    uint32_t database = s_database_of (self, request, given);
+    bytes_t name = is_move ? request->value.bytes : request->key, owner = queue_key_of_schedule (name);
+    read_key_t *key = read_set_find (self->script->keys, database, name);
+    if (key) {
+        key->has_ended_leases = true;
+        key->has_deleted_schedule |= !(given & OPT_plain);
+    }
+    //  The copy of a schedule is up to date again once it has been replaced.
+    if (owner.size < name.size && (key = read_set_find (self->script->keys, database, owner)))
+        key->has_deleted_schedule = key->has_changed_ttl = false;
+}
+
+//  The steps of a RENAME or COPY are left out, because their schedule arrives with its own TTL.
+static void
+s_note_changed_ttl (const rehearsal_t *self, const request_t *request)
+{
+    if ((request->op != OP_PERSIST && !op_has_trait (request->op, TRAIT_EXPIRES))
+        || s_options_of (request) & OPT_cause)
         return;
-    key->has_ended_leases = true;
-    //  The steps of a RENAME or COPY update the copy of the schedule themselves.
-    key->has_deleted_schedule |= !is_move && !(given & (OPT_cause | OPT_plain));
+    read_key_t *key = read_set_find (self->script->keys, self->caller.database, request->key);
+    if (key)
+        key->has_changed_ttl = true;
 }
 
 //  Adds a record to the changes, or those within EXEC, whose conditions held.
@@ -186,16 +208,12 @@ s_repeat (rehearsal_t *self, const request_t *request)
         }
 }
 
-//  Deleting a missing key changes no copy, but has to reach the primary to revoke the key's load ticket.
-//  A script that removes a backlog names several missing keys for each job, which would multiply its commit.
+//  Deleting a missing key changes no copy, but has to reach the primary. There it revokes the key's load
+//  ticket, and DEL also removes the leased and delayed jobs of a queue that has no ready ones.
 static bool
 s_deletes_missing_key (const rehearsal_t *self, const request_t *request, const reply_t *reply)
 {
-    if (reply->status != ZGRID_NOTFOUND)
-        return false;
-    if (request->op == OP_DEL && s_options_of (request) & OPT_plain) // It ends the leases of a renamed queue
-        return true;
-    return self->script->changes->records_count < S_REVOCATIONS_MAX
+    return reply->status == ZGRID_NOTFOUND
            && (request->op == OP_DEL || request->op == OP_GETDEL || s_expires_at_once (self, request));
 }
 
@@ -272,7 +290,10 @@ rehearsal_note (rehearsal_t *self, bytes_t body)
         if (!info->writes || info->routing != ROUTING_KEY
             || (reply.status != ZGRID_OK && !s_deletes_missing_key (self, &request, &reply)))
             continue;
-        s_note_deleted_jobs (self, &request);
+        if (reply.status == ZGRID_OK || request.op == OP_DEL) // EXPIRE finds no queue without ready jobs
+            s_note_deleted_jobs (self, &request);
+        if (reply.status == ZGRID_OK)
+            s_note_changed_ttl (self, &request);
         if (s_hold_removal (self, &request, &reply))
             continue;
         rehearsal_flush_removal (self);

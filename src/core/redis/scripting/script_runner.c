@@ -214,7 +214,8 @@ s_run_job (script_runner_t *self, script_job_t *job)
     buf_reset (&job->error);
     for (uint32_t at = 0; at < job->sandbox.keys->count; at++) {
         read_key_t *key = &job->sandbox.keys->keys[at];
-        key->used = key->has_copied_leases = key->has_ended_leases = key->has_deleted_schedule = false;
+        key->used = key->has_copied_leases = key->has_ended_leases = false;
+        key->has_deleted_schedule = key->has_changed_ttl = false;
         key->access = KEY_NOT_ACCESSED;
     }
     job->end = SCRIPT_ENDED;

@@ -327,8 +327,9 @@ s_store_key (redis_request_t *request, const reply_t *reply, uint32_t position)
         meta.given = 0;
     uint64_t expires_at = s_expiry_of (request->gateway, &meta);
     key->is_integer = reply->value.kind == VALUE_INT;
-    bool is_collection = found && reply->value.kind == VALUE_TREE;
-    self->bytes += is_collection ? reply->value.bytes.size : value.size;
+    bool is_tree = reply->value.kind == VALUE_TREE;
+    uint64_t version = found ? reply->version : 0;
+    self->bytes += is_tree ? reply->value.bytes.size : value.size;
     //  A collection that changes between two rounds of fetching nodes might never hold still without a lock.
     if (node_cache_wanted (key->nodes) && key->version != reply->version && self->conflicts == 0)
         self->conflicts = 1;
@@ -342,8 +343,8 @@ s_store_key (redis_request_t *request, const reply_t *reply, uint32_t position)
         s_note_failure (self, ZGRID_MISMATCH, none);
     else if (self->bytes > self->bytes_max)
         s_note_failure (self, ZGRID_TOOBIG, none);
-    else if (is_collection ? !read_key_store_nodes (key, reply->value.bytes, reply->version, expires_at)
-                           : !read_key_store (key, value, found ? reply->version : 0, expires_at))
+    else if (is_tree ? !read_key_store_nodes (key, reply->value.bytes, version, expires_at)
+                     : !read_key_store (key, value, version, expires_at))
         s_note_failure (self, ZGRID_NOMEM, none);
     key->read_at_us = meta.given & META_clock ? meta.clock : 0;
     self->reads_again = self->reads_again || !key->known;
@@ -474,9 +475,10 @@ s_read_unlocked (optimistic_t *self)
     request->pending++;
     while (self->next_read < end && self->failure == ZGRID_OK && !request_is_done (request)) {
         read_key_t *key = &self->keys.keys[self->next_read++];
-        //  Reads from local memory never yield, so a large command goes through the router.
+        //  Reads from local memory never yield, so a large command goes through the router. Nor do they
+        //  find leased jobs: if the first attempt has missed some, its commit meets a conflict.
         bool may_be_local = self->next_read <= S_READS_IN_FLIGHT && !read_key_watches_absence (key)
-                            && !node_cache_wanted (key->nodes);
+                            && !node_cache_wanted (key->nodes) && !key->has_copied_leases;
         if (key->known || key->reserved
             || (may_be_local && s_read_locally (self, key, read_set_limit (&self->keys, key))))
             continue;

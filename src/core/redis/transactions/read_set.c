@@ -265,14 +265,23 @@ s_store_leased (read_key_t *key, mp_reader_t *nodes)
     return key->known = key->leased && !key->leased->failed;
 }
 
+//  A collection without leased jobs needs no condition, because taking a job changes its version.
 uint64_t
 read_key_lease_condition (const read_key_t *key)
 {
-    if (!key->has_copied_leases || !key->leased || key->leased->size == 0)
+    if (!key->has_copied_leases || (key->leased ? key->leased->size == 0 : key->is_collection))
         return 0;
-    mp_reader_t push = mp_of (buf_bytes (key->leased));
-    uint32_t words;
-    return mp_array (&push, &words) ? LEASED_JOBS_CONDITION | (words - 1) : 0;
+    return leased_jobs_condition_of (key->leased ? buf_bytes (key->leased) : bytes_str (""));
+}
+
+//  A key that holds no collection has nil for a head, followed by its leased jobs and its value.
+static bool
+s_store_without_head (read_key_t *key, mp_reader_t leased, uint64_t version, uint64_t expires_at)
+{
+    mp_reader_t rest = leased;
+    bytes_t value;
+    return mp_skip (&rest) && mp_skip (&rest) && mp_bytes (&rest, &value)
+           && read_key_store (key, value, version, expires_at) && s_store_leased (key, &leased);
 }
 
 bool
@@ -281,11 +290,15 @@ read_key_store_nodes (read_key_t *key, bytes_t result, uint64_t version, uint64_
     mp_reader_t reader = mp_of (result);
     bytes_t head;
     uint32_t count;
-    if (!mp_array (&reader, &count) || !mp_bytes (&reader, &head)
-        || !read_key_store (key, head, version, expires_at))
+    if (!mp_array (&reader, &count))
+        return false;
+    mp_reader_t elements = reader;
+    if (!mp_bytes (&reader, &head))
+        return mp_skip (&elements) && s_store_without_head (key, elements, version, expires_at);
+    if (!read_key_store (key, head, version, expires_at))
         return false;
     key->is_collection = true;
-    if (head_is_queue (head) && !s_store_leased (key, &reader))
+    if (!s_store_leased (key, &reader))
         return false;
     if (!head_may_have_nodes (head))
         return true;

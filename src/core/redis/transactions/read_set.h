@@ -38,7 +38,7 @@ typedef struct {
     bool reserved;  // The command's reservation covers it
     bool has_new_version; // It was found or has changed since the time was chosen (sandbox_time.h)
     //  What the last run has done to the jobs of this queue.
-    bool has_copied_leases, has_ended_leases, has_deleted_schedule;
+    bool has_copied_leases, has_ended_leases, has_deleted_schedule, has_changed_ttl;
 } read_key_t;
 
 //  What a command has computed from the keys so far, while it waits for more of their nodes.
@@ -117,13 +117,13 @@ read_set_discard (read_set_t *self, lazy_queue_t *garbage);
 bool
 read_key_store (read_key_t *key, bytes_t value, uint64_t version, uint64_t expires_at);
 
-//  The same for a collection, given the result of a GET with the option `nodes`. The key stays unknown
-//  while more nodes have to be fetched.
+//  The same for a collection or a key with leased jobs, given the result of a GET with the option `nodes`.
+//  The key stays unknown while more nodes have to be fetched.
 bool
 read_key_store_nodes (read_key_t *key, bytes_t result, uint64_t version, uint64_t expires_at);
 
-//  Returns the version for a condition on the leases that a run has copied (leased_jobs.h), or 0 if there are
-//  none.
+//  Returns the version for a condition on the leases that a run has copied (leased_jobs.h), or 0 if it
+//  needs none.
 uint64_t
 read_key_lease_condition (const read_key_t *key);
 

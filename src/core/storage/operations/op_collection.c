@@ -365,6 +365,45 @@ s_trace_wanted (op_context_t *call, collection_op_t *op)
     }
 }
 
+static leased_jobs_t
+s_find_leased_jobs (op_context_t *call)
+{
+    return hidden_jobs_can_move (call) ? leased_jobs_find (call, call->request) : (leased_jobs_t) { 0 };
+}
+
+static uint64_t
+s_page_bytes (const op_context_t *call)
+{
+    return sooner (S_PAGE_BYTES, call->storage->config.value_max / 4 + 1);
+}
+
+bool
+call_export_leased_jobs (op_context_t *call, uint64_t version, const meta_t *meta)
+{
+    leased_jobs_t leased = s_find_leased_jobs (call);
+    if (!leased.count && !leased.jobs.failed) {
+        leased_jobs_clear (&leased);
+        return false;
+    }
+    const entry_t *entry = call->place.entry;
+    bytes_t value = entry ? entry_value (entry) : bytes_str ("");
+    uint64_t value_max = call->storage->config.value_max;
+    buf_t tree = BUF_INIT;
+    wire_add_array (&tree, 4);
+    wire_add_nil (&tree);
+    leased_jobs_export (&leased, sooner (s_page_bytes (call), value_max - sooner (value.size, value_max)),
+                        &tree);
+    leased_jobs_clear (&leased);
+    wire_add_bytes (&tree, value);
+    if (tree.failed)
+        call_refuse_no_memory (call);
+    else if (call_fits_read_limit (call, tree.size))
+        wire_reply (call->out, call->request->id, call->status,
+                    (value_t) { .kind = VALUE_TREE, .bytes = buf_bytes (&tree) }, version, meta);
+    buf_clear (&tree);
+    return true;
+}
+
 void
 call_export_collection (op_context_t *call, const meta_t *meta)
 {
@@ -380,14 +419,12 @@ call_export_collection (op_context_t *call, const meta_t *meta)
         s_prefetch (op.pages);
     trace.bytes_max = op.reply_max + S_LIST_SLACK;
     trace.is_incomplete = false;
-    trace.page_bytes = sooner (S_PAGE_BYTES, storage->config.value_max / 4 + 1);
+    trace.page_bytes = s_page_bytes (call);
     draft_trace_subtrees (&storage->companions->draft);
     op.omits_elements = op.pages->source.is_rehearsal = true;
     s_trace_wanted (call, &op);
     buf_reset (tree);
-    leased_jobs_t leased = head_is_queue (head) && hidden_jobs_can_move (call)
-                               ? leased_jobs_find (call, call->request)
-                               : (leased_jobs_t) { 0 };
+    leased_jobs_t leased = s_find_leased_jobs (call);
     wire_add_array (tree, 1 + 2 * (trace.count + (leased.count > 0)));
     wire_add_bytes (tree, head);
     leased_jobs_export (&leased, trace.page_bytes, tree);

@@ -160,7 +160,7 @@ s_discard_replaced (op_context_t *call, const request_t *source, const request_t
 static bool
 s_schedules_collide (op_context_t *call, const request_t *source, const request_t *renamed)
 {
-    return (call->options.given & (OPT_nx | OPT_whole)) == OPT_nx && entry_is_queue (call->place.entry)
+    return (call->options.given & (OPT_nx | OPT_whole)) == OPT_nx && entry_is_list (call->place.entry)
            && hidden_jobs_has_schedule (call, source) && hidden_jobs_has_schedule (call, renamed);
 }
 
@@ -170,7 +170,7 @@ s_move (op_context_t *call, const request_t *source, const request_t *renamed, b
         uint64_t *version_p)
 {
     call_turn_to (call, source);
-    bool moves_jobs = entry_is_queue (call->place.entry) && !(call->options.given & OPT_whole);
+    bool moves_jobs = entry_is_list (call->place.entry) && !(call->options.given & OPT_whole);
     bool has_schedule = moves_jobs && hidden_jobs_has_schedule (call, source);
     request_t schedule;
     if (has_schedule && !job_schedule_request (call, renamed, &schedule))

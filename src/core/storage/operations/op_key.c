@@ -157,7 +157,9 @@ s_answer_miss (op_context_t *call)
     meta_t meta = { .given = 0 };
     s_add_clock (call, &meta);
     call->status = ZGRID_NOTFOUND;
-    wire_reply (call->out, call->request->id, ZGRID_NOTFOUND, value_nil (), s_missing_version (call), &meta);
+    uint64_t version = s_missing_version (call);
+    if (!call_export_leased_jobs (call, version, &meta))
+        wire_reply (call->out, call->request->id, ZGRID_NOTFOUND, value_nil (), version, &meta);
 }
 
 //  A gateway's copy needs the exact expiry time.
@@ -205,7 +207,8 @@ op_get (op_context_t *call)
         call_add_age (call, &meta);
     if (is_collection)
         call_export_collection (call, &meta);
-    else if (call_fits_read_limit (call, entry_value (call->place.entry).size))
+    else if (!(call->options.given & OPT_nodes && call_export_leased_jobs (call, s_version (call), &meta))
+             && call_fits_read_limit (call, entry_value (call->place.entry).size))
         wire_reply (call->out, call->request->id, ZGRID_OK, s_present (call), s_version (call), &meta);
 }
 

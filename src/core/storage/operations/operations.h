@@ -85,5 +85,9 @@ call_store_draft (op_context_t *call, const collection_op_t *op);
 //  Answers a GET with the option `nodes`, for a collection.
 void
 call_export_collection (op_context_t *call, const meta_t *meta);
+//  The same with the call's status, for a string or a missing key that has leased jobs. A script can put a
+//  list there and rename it. Returns false without replying if there are no such jobs.
+bool
+call_export_leased_jobs (op_context_t *call, uint64_t version, const meta_t *meta);
 
 #endif

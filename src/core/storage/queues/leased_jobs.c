@@ -127,11 +127,30 @@ leased_jobs_clear (leased_jobs_t *self)
     buf_clear (&self->jobs);
 }
 
+static void
+s_encode_push (const leased_jobs_t *self, buf_t *push)
+{
+    wire_add_array (push, 1 + self->count);
+    wire_add_text (push, "LPUSH");
+    for (uint32_t at = self->count; at--;)
+        wire_add_bytes (push, leased_jobs_get (self, at));
+}
+
+uint64_t
+leased_jobs_condition_of (bytes_t push)
+{
+    return LEASED_JOBS_CONDITION | (push.size ? hash_bytes (push) % UINT32_MAX + 1 : 0);
+}
+
 uint64_t
 leased_jobs_condition (op_context_t *call)
 {
     leased_jobs_t leased = leased_jobs_find (call, call->request);
-    uint64_t version = leased.jobs.failed ? 0 : LEASED_JOBS_CONDITION | leased.count;
+    buf_t push = BUF_INIT;
+    if (leased.count)
+        s_encode_push (&leased, &push);
+    uint64_t version = leased.jobs.failed || push.failed ? 0 : leased_jobs_condition_of (buf_bytes (&push));
+    buf_clear (&push);
     leased_jobs_clear (&leased);
     return version;
 }
@@ -143,12 +162,8 @@ leased_jobs_export (const leased_jobs_t *self, uint64_t limit, buf_t *out)
     if (!self->count)
         return;
     buf_t push = BUF_INIT;
-    if (self->bytes <= limit) {
-        wire_add_array (&push, 1 + self->count);
-        wire_add_text (&push, "LPUSH");
-        for (uint32_t at = self->count; at--;)
-            wire_add_bytes (&push, leased_jobs_get (self, at));
-    }
+    if (self->bytes <= limit)
+        s_encode_push (self, &push);
     wire_add_uint (out, 0);
     wire_add_bytes (out, push.size ? buf_bytes (&push) : bytes_str (""));
     out->failed |= push.failed;

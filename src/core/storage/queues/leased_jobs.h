@@ -28,9 +28,9 @@ leased_jobs_get (const leased_jobs_t *self, uint32_t index);
 void
 leased_jobs_clear (leased_jobs_t *self);
 
-//  A condition of EXEC with these bits in its version requires the number of leased jobs in its other bits.
-//  The end of a lease may leave the version of its queue unchanged, but every TAKE changes that. So the
-//  version and this number together identify the leases.
+//  A condition of EXEC with these bits in its version requires the leased jobs whose checksum is in its other
+//  bits. The queue's own version is not enough: the end of a lease may leave it unchanged, and a queue
+//  without ready jobs has none.
 static constexpr uint64_t LEASED_JOBS_CONDITION = UINT64_MAX << 32;
 
 static inline bool
@@ -38,6 +38,10 @@ leased_jobs_is_condition (uint64_t version)
 {
     return (version & LEASED_JOBS_CONDITION) == LEASED_JOBS_CONDITION;
 }
+
+//  Returns the version of such a condition for a string from leased_jobs_export, or an empty one for no jobs.
+uint64_t
+leased_jobs_condition_of (bytes_t push);
 
 //  Returns the version that such a condition needs for the key at the call's place, or 0 if out of memory.
 uint64_t

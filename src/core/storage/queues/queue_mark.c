@@ -117,8 +117,8 @@ queue_mark_apply (op_context_t *call, const collection_op_t *op, bool marks)
     const entry_t *entry = call->place.entry;
     pages_t *pages = op->pages;
     uint64_t deadline = call_kept_deadline (call);
-    if (!op->changed || op->emptied || pages_type (pages) != COLLECTION_LIST
-        || call->storage->sandbox.read_node)
+    bool is_sandbox = call->storage->sandbox.read_node;
+    if (!op->changed || op->emptied || pages_type (pages) != COLLECTION_LIST || (is_sandbox && !marks))
         return deadline;
     if (!(marks || pages_head (pages)[HEAD_FLAGS] & HEAD_QUEUE || (!entry && s_has_placeholder (call)))) {
         if (call->request->op == OP_UPDATE && call->options.given & OPT_TTLS)
@@ -129,7 +129,8 @@ queue_mark_apply (op_context_t *call, const collection_op_t *op, bool marks)
     }
     bool was_queue = entry_is_queue (entry);
     s_add_flag (pages, HEAD_QUEUE);
-    s_sample_job_size (pages, was_queue ? collection_count (entry_value (entry)) : 0);
+    if (!is_sandbox) // It may lack the nodes
+        s_sample_job_size (pages, was_queue ? collection_count (entry_value (entry)) : 0);
     return queue_mark_deadline (call);
 }
 
