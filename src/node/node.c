@@ -221,6 +221,7 @@ s_start_router (zgrid_node_t *self, uint32_t index)
         .lease = &self->lease,
         .time = &self->status.time,
         .pubsub_inproc = self->pubsub_inproc,
+        .redis_map = node_text (self, SETTING_gateway_map),
         .beacon_inproc = self->beacon_inproc,
         .reach = &self->reach,
         .queued_ms = &self->queued_ms,

@@ -164,6 +164,7 @@ s_create (const void *args, buf_t *why)
     self->partitions = given->partitions;
     self->queue_max = given->queue_max;
     self->batch_max = given->batch_max;
+    self->redis_map = given->redis_map;
     self->fan_in = fan_in_new (S_TICKETS_MAX, given->actors, given->partitions);
     if (given->first_inproc)
         self->first_router = sock_new_connected (ZMQ_DEALER, given->first_inproc, (int) self->queue_max, 0);

@@ -56,6 +56,7 @@ typedef struct {
     const lease_t *lease; // Its lease; NULL: it is never isolated
     cluster_time_t *time;
     const char *pubsub_inproc; // The pubsub actor's `inproc`; NULL: there is none
+    const char *redis_map;     // The setting gateway.map. Must outlive the actor
     const char *beacon_inproc; // The beacon's ROUTER "inner"; may be bound later
     _Atomic uint64_t *queued_ms; // See committer_config_t
     reach_t *reach;            // Updated by the first router; NULL: not needed

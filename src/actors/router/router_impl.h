@@ -81,6 +81,7 @@ typedef struct router {
     //  Other actors and members
     void *pubsub;      // NULL: there is no such actor
     buf_t pubsub_body; // Its part of this turn's messages
+    const char *redis_map;
     beacon_link_t beacon;
     wait_reason_t *waiting; // These three as in router_actor_args_t
     void (*describe_replay) (void *arg, buf_t *out);

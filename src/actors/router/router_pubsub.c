@@ -3,11 +3,28 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "router_impl.h"
 #include "host/context.h"
+#include "monitoring/statistics/visibility.h"
 #include "protocol/publication.h"
 
 #define S_DEADLINE_MS 5000
 #define S_FULL "the publish queue is full"
 #define S_MARK "r" // All replies go to the router
+
+//  PUBLISH and NUMSUB return the numbers of subscribers of the channels that they name.
+static bool
+s_may_count (const router_t *self, const user_t *user, const request_t *request)
+{
+    if (request->op == OP_PUBLISH)
+        return visibility_of_channel (user, self->redis_map, request->key);
+    mp_reader_t reader = mp_of (request->value.bytes);
+    uint32_t count;
+    if (request->op != OP_NUMSUB || request->value.kind != VALUE_TREE || !mp_array (&reader, &count))
+        return true;
+    for (bytes_t channel; count && mp_bytes (&reader, &channel); count--)
+        if (!visibility_of_channel (user, self->redis_map, channel))
+            return false;
+    return true;
+}
 
 void
 router_pubsub_add (router_t *self, group_t *group, const client_msg_t *arrival, const request_t *request,
@@ -17,6 +34,12 @@ router_pubsub_add (router_t *self, group_t *group, const client_msg_t *arrival, 
     if (!self->pubsub) {
         router_refuse_in_group (self, group, request->id, ZGRID_UNAVAILABLE,
                                 "this member does not accept subscribers");
+        return;
+    }
+    if (arrival->user && !s_may_count (self, arrival->user, request)) {
+        router_refuse_in_group (
+            self, group, request->id, ZGRID_DENIED,
+            "a keyspace channel names a key, so the user must be allowed to read its map");
         return;
     }
     if (value.kind == VALUE_ATTACHED) {

@@ -2,6 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "visibility.h"
 
+#include <stdio.h>
+
 #include "protocol/wire.h"
 
 bool
@@ -10,6 +12,32 @@ visibility_of_map (const user_t *viewer, bytes_t map, bool is_lock)
     if (map.size == 0)
         return users_may (viewer, RIGHT_ADMIN, map);
     return users_may (viewer, RIGHT_READ, map) || (is_lock && users_may (viewer, RIGHT_LOCK, map));
+}
+
+//  Leaves what follows the prefix in *channel. Shard channels begin with the byte 1.
+static bool
+s_strip_keyspace_prefix (bytes_t *channel)
+{
+    return bytes_strip_prefix (channel, "__keyspace@") || bytes_strip_prefix (channel, "\1__keyspace@");
+}
+
+bool
+visibility_channel_names_key (bytes_t channel)
+{
+    return s_strip_keyspace_prefix (&channel);
+}
+
+bool
+visibility_of_channel (const user_t *viewer, const char *redis_map, bytes_t channel)
+{
+    if (!s_strip_keyspace_prefix (&channel))
+        return true;
+    bytes_t database = bytes_cut (&channel, '_');
+    char map[WIRE_MAP_NAME_MAX + 1];
+    if (bytes_is (database, "0"))
+        return visibility_of_map (viewer, bytes_str (redis_map), false);
+    snprintf (map, sizeof map, "%s:%.*s", redis_map, (int) database.size, (const char *) database.data);
+    return visibility_of_map (viewer, bytes_str (map), false);
 }
 
 //  Returns -1 if the table has no such column.

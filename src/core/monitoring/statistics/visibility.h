@@ -12,6 +12,16 @@
 bool
 visibility_of_map (const user_t *viewer, bytes_t map, bool is_lock);
 
+//  True if the channel's name contains a key, as those of Redis keyspace notifications do. The prefix of a
+//  shard channel is ignored.
+bool
+visibility_channel_names_key (bytes_t channel);
+
+//  False if the channel names a key of a map that the viewer may not read. Its number of subscribers would
+//  then confirm a guess. `redis_map` is the setting gateway.map.
+bool
+visibility_of_channel (const user_t *viewer, const char *redis_map, bytes_t channel);
+
 //  Rows of tables without a `map` column are always visible.
 bool
 visibility_of_row (const user_t *viewer, stats_table_id_t which, const cell_t *cells);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "connection_impl.h"
+#include "monitoring/statistics/visibility.h"
 #include "redis/node/gateway_context.h"
 #include "redis/notifications/keyspace_event.h"
 #include "request_impl.h"
@@ -93,6 +94,20 @@ s_check_subscribe (const gateway_t *gateway, const user_t *user, const command_t
     return ACL_ALLOWED;
 }
 
+//  These commands return the numbers of subscribers of the channels that they name.
+static bool
+s_may_count (const gateway_t *gateway, const user_t *user, const command_t *command, const bytes_t *args,
+             uint32_t count, uint32_t *which)
+{
+    bool publishes = command->rights & RIGHT_PUBLISH;
+    if (!publishes && command->id != COMMAND_ID_NUMSUB)
+        return true;
+    for (*which = publishes ? 1 : 2; *which < (publishes ? 2 : count); ++*which)
+        if (!visibility_of_channel (user, gateway_config (gateway)->map, args[*which]))
+            return false;
+    return true;
+}
+
 //  FLUSHALL empties all databases or none.
 static bool
 s_may_flush (const gateway_t *gateway, const user_t *user)
@@ -125,6 +140,8 @@ acl_check (const gateway_t *gateway, const user_t *user, const command_t *comman
                    ? ACL_ALLOWED
                    : ACL_KEY;
     }
+    if (!s_may_count (gateway, user, command, args, count, which))
+        return ACL_CHANNEL;
     *which = 1;
     return rights & RIGHT_PUBLISH && !users_may (user, rights, args[1]) ? ACL_CHANNEL : ACL_ALLOWED;
 }

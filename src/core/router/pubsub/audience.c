@@ -8,6 +8,7 @@
 
 #include "base/hash_table.h"
 #include "base/mem.h"
+#include "monitoring/statistics/visibility.h"
 
 #define S_OPEN_MAX 65536
 #define S_CACHED_CHANNELS 256
@@ -139,10 +140,11 @@ s_count_patterns (audience_t *self, uint64_t hash, bytes_t channel)
     return match->count;
 }
 
+//  A script may run where its user is unknown, so it learns nothing about channels that name keys.
 static uint64_t
 s_count (audience_t *self, bytes_t channel, bool with_patterns)
 {
-    if (!self)
+    if (!self || visibility_channel_names_key (channel))
         return 0;
     uint64_t hash = hash_key (&self->secret, channel);
     s_set_locked (self, true);

@@ -1,17 +1,9 @@
 //  pubsub_query: answers queries about subscriptions in the whole cluster.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/text/glob.h"
+#include "monitoring/statistics/visibility.h"
 #include "protocol/status.h"
 #include "pubsub_impl.h"
-#include "redis_pattern.h"
-
-//  The name of such a channel contains a key, which users who only monitor must not see.
-static bool
-s_is_keyspace_channel (bytes_t name)
-{
-    return bytes_has_prefix (bytes_after (name, name.size && name.data[0] == REDIS_SHARD_PREFIX),
-                             "__keyspace@");
-}
 
 static void
 s_reply_list (uint64_t id, unsigned status, uint32_t count, buf_t *encoded, buf_t *out)
@@ -47,7 +39,8 @@ s_channels (pubsub_t *self, const request_t *request, buf_t *out)
     buf_reset (&self->body);
     while ((topic = topics_next (self->topics, &place, topic))) {
         if (topic->kind != TOPIC_CHANNEL || !topic_wanted (topic) || topic_is_tally (topic)
-            || s_is_keyspace_channel (topic_name (topic)) || !glob_match (glob, topic_name (topic), &steps))
+            || visibility_channel_names_key (topic_name (topic))
+            || !glob_match (glob, topic_name (topic), &steps))
             continue;
         wire_add_bytes (&self->body, topic_name (topic));
         count++;
