@@ -66,6 +66,7 @@ topic_add (zgrid_topic_t *self, bytes_t frame)
     added->item.hash = hash_bytes (frame);
     added->size = (uint16_t) frame.size;
     added->link = self->sub ? self->link : self->link + 1;
+    added->first_token = self->tokens;
     memcpy (added->frame, frame.data, frame.size);
     hash_table_add (&self->subscriptions, &added->item);
     return added;
@@ -273,6 +274,7 @@ s_is_answer (zgrid_topic_t *self)
         return false;
     if (*self->token && bytes_equal (name, bytes_str (self->token))) {
         self->answered = true;
+        self->confirmed_tokens = self->tokens;
         zmq_setsockopt (self->sub, ZMQ_UNSUBSCRIBE, frame.data, frame.size);
         *self->token = 0;
         if (self->is_rejoining)
@@ -280,6 +282,17 @@ s_is_answer (zgrid_topic_t *self)
         self->is_rejoining = false;
     }
     return true;
+}
+
+//  Behind a proxy, a subscription can begin with a gap notice. Nothing is lost before the confirmation.
+static bool
+s_is_early_notice (zgrid_topic_t *self)
+{
+    if (zmq_msg_size (&self->body) != WIRE_SIGNATURE_SIZE)
+        return false;
+    const client_subscription_t *subscription = topic_find (
+        self, bytes_of (zmq_msg_data (&self->topic), zmq_msg_size (&self->topic)));
+    return subscription && subscription->first_token >= self->confirmed_tokens;
 }
 
 //  Stores messages that arrive while waiting for a reply. Without space they are lost.
@@ -313,7 +326,7 @@ topic_gather (zgrid_topic_t *self, bool answer)
     zmq_msg_move (&topic, &self->topic);
     zmq_msg_move (&body, &self->body);
     while (!(answer && self->answered) && s_receive_message (self))
-        if (!s_is_answer (self))
+        if (!s_is_answer (self) && !s_is_early_notice (self))
             s_keep (self);
     zmq_msg_move (&self->topic, &topic);
     zmq_msg_move (&self->body, &body);
@@ -739,7 +752,7 @@ s_receive (zgrid_topic_t *self, zgrid_message_t *message)
         self->of_link = self->link;
         if (!s_receive_message (self))
             return s_take_notice (self, message);
-        if (!s_is_answer (self))
+        if (!s_is_answer (self) && !s_is_early_notice (self))
             s_open (self);
     }
 }

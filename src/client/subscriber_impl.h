@@ -36,6 +36,7 @@ typedef struct subscription {
     topic_mark_t *marks; // Of the present connection
     uint32_t marks_count, marks_room;
     uint64_t link; // Connection of the last message
+    uint64_t first_token; // The number of the first token that confirms it
     bool has_gap;  // The next message must report one
     uint16_t size;
     uint8_t frame[]; // The topic as sent in the subscription
@@ -83,6 +84,7 @@ struct zgrid_topic {
     bool interruptible; // Blocking calls end when zsys_interrupted is set
     bool poked;      // The socket was used since it was last empty
     uint64_t tokens; // Number of tokens so far
+    uint64_t confirmed_tokens; // That number when the last one was answered
     uint64_t secret; // Makes tokens unique
     //  The present message
     zmq_msg_t topic, body;

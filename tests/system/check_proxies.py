@@ -4,7 +4,9 @@ node and with a cluster that needs CURVE. Only the proxies have a key for that c
 
 SPDX-License-Identifier: MPL-2.0
 """
+import json
 import os
+import select
 import subprocess
 import tempfile
 
@@ -95,6 +97,41 @@ def check_tool(proxy, messages):
         check(process.stdout.read() == "news\thi\n", "the tool has printed no message")
 
 
+def check_reconnection(node):
+    """Subscribers learn that their proxy has reconnected, even if no message follows. New ones see no gap."""
+    with CONTEXT.socket(zmq.XPUB) as front, CONTEXT.socket(zmq.XSUB) as back:
+        front.linger = back.linger = 0
+        endpoint = "tcp://127.0.6.5:%d" % front.bind_to_random_port("tcp://127.0.6.5")
+        back.connect(node.endpoint)
+
+        def relay():
+            for source, target in (front, back), (back, front):
+                while source.poll(0):
+                    target.send_multipart(source.recv_multipart())
+
+        def next_line(output, publishes=False):
+            def is_ready():
+                relay()
+                if publishes:
+                    peer.ask("PUBLISH", None, b"alerts", b"hi")
+                return select.select([output], [], [], 0)[0]
+            wait("the tool prints a line", is_ready, 60)
+            return json.loads(output.readline())
+
+        words = "-s", node.endpoint, "--json", "subscribe", "alerts", "--pubsub", endpoint
+        with connect(node.endpoint) as peer, subprocess.Popen(command(*words), stdout=subprocess.PIPE, bufsize=0) as process:
+            try:
+                check(next_line(process.stdout, publishes=True) == {"channel": "alerts", "message": "hi"}, "a gap at the start")
+                peer.ask("PUBLISH", None, b"alerts", b"last")
+                while (line := next_line(process.stdout)).get("message") != "last":
+                    check(line == {"channel": "alerts", "message": "hi"}, line)
+                back.disconnect(node.endpoint)
+                back.connect(node.endpoint)
+                check(next_line(process.stdout) == {"gap": True}, "the subscriber is not told of the gap")
+            finally:
+                process.kill()
+
+
 def check_all(node, options=()):
     proxy = start_proxy(node.endpoint, options)
     check_sockets(proxy)
@@ -156,6 +193,7 @@ def scenario():
         node.start().ready()
         proxy = check_all(node)
         check_tracking(proxy)
+        check_reconnection(node)
         check_log(node, proxy)
     with tempfile.TemporaryDirectory() as folder:
         os.environ["XDG_CONFIG_HOME"] = folder

@@ -5,6 +5,7 @@ TLS and outside of it.
 SPDX-License-Identifier: MPL-2.0
 """
 import contextlib
+import itertools
 import os
 import socket
 import ssl
@@ -190,6 +191,7 @@ def check_last_messages_lost(port, publisher):
     sub, proxy = Sub(port), Sub(port, ready=XSUB)
     for slow in sub, proxy:
         slow.send(b"clast\0")
+        check(slow is sub or slow.message() == (b"clast\0", b"ZG\x01"), "a proxy's subscription begins without a notice")
         slow.confirm(b"s%d\0" % id(slow))
     for _ in range(300):
         publisher.publish("last", "x" * 60000, 2)
@@ -324,6 +326,31 @@ def check_pushes_after_reload(directory):
         check(zgp.records_of(listeners["loser"].receive()[0])[0][0] == 99, "an event arrives without permission")
 
 
+def check_keyspace_counts(directory):
+    """The number of subscribers of a keyspace channel would confirm the name of a key."""
+    keys, file = os.path.join(directory, "keys"), os.path.join(directory, "counter.key")
+    tool("keys", "user", "counter", "read,write:app", "monitor", "publish,subscribe:*", "--dir", keys, "--members", HOST,
+         "--key", file)
+    admin, counter = words_of(os.path.join(directory, "admin.key")), words_of(file)
+    with server("--set", "node.keys=" + keys, "--set", "gateway.map=app") as words, curve_context(counter) as context, \
+            zgp.Peer(context, words["client"], WAIT) as peer:
+        port = int(words["client"].rsplit(":", 1)[1])
+        listener, redis = Publisher(port, ("admin", admin["secret"])), Publisher(port, ("counter", counter["secret"]))
+        channels = {"__keyspace@0__:secret": True, "__keyspace@1__:secret": False}
+        for verb, channel in itertools.product(("SUBSCRIBE ", "SSUBSCRIBE "), channels):
+            listener.ask(verb + channel)
+        for channel, may_read in channels.items():
+            for line in "PUBSUB NUMSUB news %s", "PUBSUB SHARDNUMSUB %s", "PUBLISH %s x", "SPUBLISH %s x":
+                said = redis.ask(line.replace("%s", channel))
+                check(said.endswith(b":1\r\n") if may_read else said.startswith(b"-NOPERM"), (line, said))
+            for reply in (peer.ask("NUMSUB", None, None, ["news", channel]), peer.ask("NUMSUB", None, None, ["\1" + channel]),
+                          peer.ask("PUBLISH", None, channel.encode(), b"x")):
+                check(reply.status == (zgp.OK if may_read else zgp.DENIED), reply)
+        for verb in "PUBLISH", "SPUBLISH":
+            said = redis.ask("EVAL \"return redis.call(unpack(ARGV))\" 0 %s __keyspace@1__:secret x" % verb)
+            check(said == b":0\r\n", "a script counts %r" % said)
+
+
 def check_two_server_keys(folder):
     """At pubsub.endpoint, too: either key is served, and a forbidden channel ends the connection."""
     keys, file = os.path.join(folder, "keys"), os.path.join(folder, "news.key")
@@ -353,4 +380,5 @@ if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as place:
         check_keys(place)
         check_pushes_after_reload(place)
+        check_keyspace_counts(place)
         check_two_server_keys(place)

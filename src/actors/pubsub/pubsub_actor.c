@@ -99,6 +99,8 @@ pubsub_actor_send (void *arg, bytes_t topic, bytes_t body, bool here, bool membe
         return;
     }
     memcpy (zmq_msg_data (&message), body.data, body.size);
+    if (here && topic.data[0] == TOPIC_SYNC)
+        sub_server_report_starts (self->clients, pubsub_ended_rounds (self->pubsub));
     if (here)
         s_send (self->gateway, topic, &message);
     if (here && !bytes_equal (topic, TALLY_TOPIC)) { // Reports name the channels of all users
@@ -575,6 +577,7 @@ s_turn (void *arg, const timestamps_t *moment)
     next = sooner (next, beacon_link_turn (&self->beacon, self->now));
     if (self->members)
         xpub_socket_turn (self->members);
+    sub_server_report_starts (self->clients, pubsub_ended_rounds (self->pubsub));
     next = sooner (next, sub_server_turn (self->clients, pubsub_backlog (self->pubsub), self->now));
     next = sooner (next, peer_subscriptions_turn (self->peer_subscriptions, self->now));
     s_export_status (self);

@@ -33,7 +33,9 @@ struct sub_server {
     uint32_t peers_count;
     bool has_gaps; // A peer is not PEER_WHOLE
     uint64_t check_at;
-    stats_t counters; // Of the server: nobody reads them
+    bool has_new_starts, has_waiting_starts; // See sub_server_report_starts
+    uint64_t rounds;                         // At its last call
+    stats_t counters;                        // Of the server: nobody reads them
     multipart_t frames;
     keyring_t *keyring;
     const keyring_state_t *users; // Of it, and its version
@@ -173,6 +175,14 @@ s_user (const keyring_state_t *users, const uint8_t *key)
     return key ? keyring_find (users, key) : users_guest (users->users);
 }
 
+static bool
+s_is_proxy (const sub_server_t *self, bytes_t route)
+{
+    const char *address;
+    const zmtp_t *socket = zmtp_server_peer (self->server, route, &address);
+    return socket && socket->is_xsub;
+}
+
 bool
 sub_server_receive (sub_server_t *self, uint64_t backlog, uint64_t now, subscriber_event_t *heard,
                     bytes_t *token)
@@ -184,6 +194,10 @@ sub_server_receive (sub_server_t *self, uint64_t backlog, uint64_t now, subscrib
     bytes_t route = self->frames.frames[0], frame = self->frames.frames[1];
     uint32_t place = zmtp_server_place (route);
     subscribers_open (self->subscribers, place); // Unless it is
+    if (s_is_proxy (self, route)) {
+        subscribers_mark_proxy (self->subscribers, place);
+        self->has_new_starts = true;
+    }
     bool allowed = !self->keyring
                    || sub_rights_allow (s_user (self->users, zmtp_server_user (self->server, route)), frame);
     *heard = SUB_EVENT_EXCESS;
@@ -209,6 +223,18 @@ void
 sub_server_lose (sub_server_t *self, bytes_t topic)
 {
     subscribers_lose (self->subscribers, topic, &self->outlet);
+}
+
+void
+sub_server_report_starts (sub_server_t *self, uint64_t rounds)
+{
+    if (!self->has_new_starts && !(self->has_waiting_starts && rounds != self->rounds))
+        return;
+    self->has_new_starts = self->has_waiting_starts = false;
+    self->rounds = rounds;
+    for (uint32_t place = 0; place < self->peers_count; place++)
+        self->has_waiting_starts |= subscribers_report_starts (self->subscribers, place, rounds,
+                                                               &self->outlet);
 }
 
 //  A gap does not age while the subscriber is not reading, because no message could reveal it then.

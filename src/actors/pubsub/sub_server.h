@@ -5,6 +5,7 @@
 //
 //  A subscriber with a gap that the message numbers do not reveal gets a notice, and is disconnected once its
 //  queue is empty. An XSUB only gets the notice: the subscribers behind a proxy would not see it reconnect.
+//  For the same reason, each of its subscriptions begins with a notice.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef SUB_SERVER_H_INCLUDED
 #define SUB_SERVER_H_INCLUDED
@@ -57,6 +58,11 @@ void
 //  Notes that the topic's subscribers may have missed messages, which a later turn tells them.
 void
 sub_server_lose (sub_server_t *self, bytes_t topic);
+
+//  Sends proxies the notices with which their subscriptions begin (subscribers_report_starts). Call it before
+//  each turn, and before each confirmation, so that a new subscriber can tell that the notice is not for it.
+void
+sub_server_report_starts (sub_server_t *self, uint64_t rounds);
 
 //  Writes messages; after a change of keys and users, disconnects those whose rights have changed. Returns
 //  the milliseconds until the next call; UINT64_MAX: none.

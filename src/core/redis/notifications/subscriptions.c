@@ -715,7 +715,7 @@ subscriptions_receive (subscriptions_t *self, bytes_t topic, bytes_t body)
     while (message_next (&reader, &message, &broken)) {
         if (event_patterns)
             self->event_tallies[database]++;
-        if (entry && tally_includes (topic_kind, name, message.channel)) {
+        if (entry && tally_scope (topic_kind, name, message.channel) == TALLY_ALL) {
             entry->received++;
             s_deliver (self, entry, &message);
         }

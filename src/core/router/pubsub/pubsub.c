@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/timer_heap.h"
 #include "protocol/event_heartbeat.h"
+#include "protocol/feature.h"
 #include "storage/feeds/key_event.h"
 #include "protocol/status.h"
 
@@ -92,6 +93,7 @@ pubsub_set_view (pubsub_t *self, const view_t *view)
 {
     backlog_set_view (&self->backlog, view);
     pubsub_senders_set_view (self, view);
+    self->tallies.reports_native = view->level >= FEATURE_NATIVE_TALLY;
     node_id_t *members = mem_alloc (((size_t) view->members_count + 1) * sizeof (node_id_t));
     if (!members)
         return; // Keep the members of the previous view
@@ -139,9 +141,11 @@ s_flush (pubsub_t *self, topic_t *topic)
         s_send (self, topic, buf_bytes (&topic->batch), true);
     buf_trim (&topic->batch, topic_wanted (topic) ? 2 * PUBSUB_BATCH : 0);
     buf_reset (&topic->batch);
-    if (topic->batched)
-        topic->last_at = self->now;
-    topic->batched = 0;
+    for (topic_output_t *output = topic->outputs; output < topic->outputs + TALLY_SCOPES; output++) {
+        if (output->batched)
+            output->last_at = self->now;
+        output->batched = 0;
+    }
     pubsub_tally_changed (self, topic);
 }
 
@@ -164,7 +168,6 @@ s_add_to_batch (pubsub_t *self, topic_t *topic, bytes_t channel, bytes_t message
         && topic->batch.size + channel.size + message.size + MESSAGE_OVERHEAD > PUBSUB_BATCH)
         s_flush (self, topic);
     message_add (&topic->batch, &record);
-    topic->batched += tally_includes ((topic_kind_t) topic->kind, topic_name (topic), channel);
     if (topic->waiting)
         return;
     topic->waiting = true;
@@ -201,13 +204,14 @@ s_distribute (pubsub_t *self, topic_t *topic, bytes_t channel, bytes_t message, 
     else
         topic->number++;
     self->stats.sent += topic_wanted (topic);
-    if (!tally_includes ((topic_kind_t) topic->kind, topic_name (topic), channel)) {
-        topic->uncounted += !own;
-        return count;
-    }
-    if (!own && !topic_wanted (topic))
-        topic->last_at = self->now;
-    topic->passed++;
+    tally_scope_t scope = tally_scope ((topic_kind_t) topic->kind, topic_name (topic), channel);
+    topic_output_t *output = &topic->outputs[scope];
+    output->numbered += !own;
+    if (!own && topic_wanted (topic))
+        output->batched++;
+    else if (!own)
+        output->last_at = self->now;
+    topic->passed += scope == TALLY_ALL;
     pubsub_tally_changed (self, topic);
     return count;
 }
@@ -414,6 +418,7 @@ s_send_heartbeat (pubsub_t *self, topic_t *topic)
     buf_t text = BUF_INIT;
     event_heartbeat_encode ((event_heartbeat_t) { events->stream + self->losses, events->number }, &text);
     message_t record = { self->config.node, topic_name (topic), ++topic->number, buf_bytes (&text) };
+    topic->outputs[TALLY_ALL].numbered++;
     topic->passed++;
     pubsub_tally_changed (self, topic);
     buf_reset (&self->body);

@@ -120,6 +120,9 @@ void
 //  Starts a barrier for a subscriber's token (SUB_EVENT_SYNC).
 void
     pubsub_sync (pubsub_t *self, bytes_t token);
+//  The number of barriers that have ended, including one whose tokens are being answered.
+uint64_t
+pubsub_ended_rounds (const pubsub_t *self);
 //  Answers a barrier of another member at once, because everything it sent before is already processed.
 void
     pubsub_sync_member (pubsub_t *self, bytes_t token);

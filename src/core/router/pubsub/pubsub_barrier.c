@@ -60,6 +60,12 @@ pubsub_sync (pubsub_t *self, bytes_t token)
         self->syncs.waiting++;
 }
 
+uint64_t
+pubsub_ended_rounds (const pubsub_t *self)
+{
+    return self->syncs.ended;
+}
+
 //  All members have answered.
 static void
 s_end (pubsub_t *self)
@@ -68,6 +74,7 @@ s_end (pubsub_t *self)
     const buf_t *now = &syncs->now;
     bytes_t body = bytes_of (WIRE_SIGNATURE, WIRE_SIGNATURE_SIZE);
     pubsub_tally_report (self, TOPIC_HOP_LOCAL);
+    syncs->ended = syncs->begun;
     for (size_t at = 0; at < now->size;) {
         uint16_t size;
         memcpy (&size, now->data + at, sizeof size);
@@ -83,7 +90,6 @@ s_end (pubsub_t *self)
     if (syncs->announces)
         self->announcement.is_pending = false;
     syncs->round = 0;
-    syncs->ended = syncs->begun;
     buf_reset (&syncs->now);
     mem_free (syncs->missing);
     syncs->missing = NULL;

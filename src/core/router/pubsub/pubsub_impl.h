@@ -67,6 +67,7 @@ typedef struct {
     uint64_t failed_matches; // Messages that reached no pattern for lack of memory
     uint64_t generation;     // This member's in the last view
     uint64_t checked_since;  // When this node began to expect reports from other members
+    bool reports_native;     // The other members understand entries with TALLY_NATIVE
     recent_channels_t recent;
 } pubsub_tallies_t;
 

@@ -53,20 +53,31 @@ pubsub_set_time (pubsub_t *self, uint64_t now)
 }
 
 static uint64_t
-s_sent_to_members (const topic_t *topic)
+s_sent_to_members (const topic_output_t *output)
 {
-    return topic->number - topic->uncounted - topic->batched;
+    return output->numbered - output->batched;
+}
+
+//  Only a pattern that can match a hidden channel has the second scope.
+static tally_scope_t
+s_last_scope (const topic_t *topic)
+{
+    return topic->kind == TOPIC_PATTERN && redis_pattern_may_hide (topic_name (topic)) ? TALLY_NATIVE
+                                                                                       : TALLY_ALL;
 }
 
 //  The report goes out in this turn, before another member's join can replace these values.
 static void
 s_member_joined (pubsub_t *self, topic_t *topic)
 {
-    if (!topic->last_at && !topic->batched)
-        topic->last_at = recent_channels_last (&self->tallies.recent, (topic_kind_t) topic->kind,
-                                               topic_name (topic));
-    topic->before_join_at = topic->last_at;
-    topic->count_at_join = s_sent_to_members (topic);
+    for (tally_scope_t scope = TALLY_ALL; scope <= s_last_scope (topic); scope++) {
+        topic_output_t *output = &topic->outputs[scope];
+        if (!output->last_at && !output->batched)
+            output->last_at = recent_channels_last (&self->tallies.recent, (topic_kind_t) topic->kind,
+                                                    topic_name (topic), scope);
+        output->before_join_at = output->last_at;
+        output->count_at_join = s_sent_to_members (output);
+    }
     self->tallies.hops[TOPIC_HOP_MESH].report_at = 0;
 }
 
@@ -109,41 +120,44 @@ pubsub_tally_subscribers_changed (pubsub_t *self, topic_t *topic)
 
 //  A Redis client's pattern receives key events only if it names the server's channels.
 static bool
-s_has_events (const topic_t *topic)
+s_has_events (const topic_t *topic, tally_scope_t scope)
 {
-    return topic->matches_events && redis_pattern_is_internal (topic_name (topic));
+    return topic->matches_events && redis_pattern_is_internal (topic_name (topic)) == (scope == TALLY_ALL);
 }
 
 //  Some messages are lost before their topics are known. They count for every topic that they could match.
 static uint64_t
-s_count (const pubsub_t *self, const topic_t *topic, topic_hop_t hop)
+s_count (const pubsub_t *self, const topic_t *topic, topic_hop_t hop, tally_scope_t scope)
 {
-    return (hop == TOPIC_HOP_LOCAL ? topic->passed - topic->batched : s_sent_to_members (topic))
-           + (s_has_events (topic) ? self->losses : 0)
+    const topic_output_t *output = &topic->outputs[scope];
+    return (hop == TOPIC_HOP_LOCAL ? topic->passed - output->batched : s_sent_to_members (output))
+           + (s_has_events (topic, scope) ? self->losses : 0)
            + (topic->kind == TOPIC_PATTERN ? self->tallies.failed_matches : 0);
 }
 
 //  Storage actors publish no key events while this member knows no subscriber, so any of them may have been
 //  this topic's.
 static uint64_t
-s_age (const pubsub_t *self, const topic_t *topic, uint64_t published_at)
+s_age (const pubsub_t *self, const topic_t *topic, tally_scope_t scope, uint64_t published_at)
 {
     const _Atomic uint64_t *skipped_at = self->config.events_skipped_at;
-    if (skipped_at && s_has_events (topic) && *skipped_at > published_at)
+    if (skipped_at && s_has_events (topic, scope) && *skipped_at > published_at)
         published_at = sooner (*skipped_at, self->now);
     return tally_age (published_at, self->now);
 }
 
 static tally_entry_t
-s_entry (const pubsub_t *self, const topic_t *topic, topic_hop_t hop)
+s_entry (const pubsub_t *self, const topic_t *topic, topic_hop_t hop, tally_scope_t scope)
 {
+    const topic_output_t *output = &topic->outputs[scope];
     tally_entry_t entry = { .kind = (topic_kind_t) topic->kind,
                             .name = topic_name (topic),
-                            .count = s_count (self, topic, hop) };
+                            .count = s_count (self, topic, hop, scope),
+                            .scope = scope };
     if (hop == TOPIC_HOP_MESH) {
-        entry.since_join = s_sent_to_members (topic) - topic->count_at_join;
-        entry.before_join_age = s_age (self, topic, topic->before_join_at);
-        entry.last_age = s_age (self, topic, topic->last_at);
+        entry.since_join = s_sent_to_members (output) - output->count_at_join;
+        entry.before_join_age = s_age (self, topic, scope, output->before_join_at);
+        entry.last_age = s_age (self, topic, scope, output->last_at);
     }
     return entry;
 }
@@ -157,8 +171,13 @@ s_send_report (pubsub_t *self, topic_hop_t hop, struct topic_queue *queue)
     const topic_t *last = TAILQ_LAST (queue, topic_queue);
     for (topic_t *topic = NULL; topic != last && report.size < PUBSUB_BATCH;) {
         topic = TAILQ_FIRST (queue);
-        tally_entry_t entry = s_entry (self, topic, hop);
-        tally_add_entry (&report, &entry);
+        tally_scope_t last_scope = hop == TOPIC_HOP_MESH && self->tallies.reports_native
+                                       ? s_last_scope (topic)
+                                       : TALLY_ALL;
+        for (tally_scope_t scope = TALLY_ALL; scope <= last_scope; scope++) {
+            tally_entry_t entry = s_entry (self, topic, hop, scope);
+            tally_add_entry (&report, &entry);
+        }
         s_move (topic, hop, &self->tallies.hops[hop].reported);
     }
     uint64_t number = self->tallies.process | (hop == TOPIC_HOP_MESH ? self->tallies.flags : 0);
@@ -283,17 +302,17 @@ pubsub_tally_relayed (pubsub_t *self, topic_t *topic, node_id_t member, bytes_t 
     mp_reader_t reader;
     message_t message;
     bool broken;
-    uint64_t count = 0;
+    uint64_t counts[TALLY_SCOPES] = {};
     if (!message_open (body, &reader))
         return;
     while (message_next (&reader, &message, &broken))
-        count += tally_includes ((topic_kind_t) topic->kind, topic_name (topic), message.channel);
+        counts[tally_scope ((topic_kind_t) topic->kind, topic_name (topic), message.channel)]++;
     topic_source_t *source = s_source (self, topic, member);
-    if (source) {
-        source->tally.count += count;
-        source->unreported += count;
+    for (tally_scope_t scope = TALLY_ALL; source && scope < TALLY_SCOPES; scope++) {
+        source->tallies[scope].count += counts[scope];
+        source->unreported[scope] += counts[scope];
     }
-    topic->passed += count;
+    topic->passed += counts[TALLY_ALL];
     pubsub_tally_changed (self, topic);
 }
 
@@ -305,14 +324,14 @@ s_shows_early_loss (const pubsub_t *self, const topic_t *topic, const topic_sour
 {
     uint64_t subscribed_ms = sooner (self->now - topic->subscribed_at,
                                      self->now - self->tallies.checked_since);
-    return tally_shows_early_loss (first, source->unreported, subscribed_ms);
+    return tally_shows_early_loss (first, source->unreported[first->scope], subscribed_ms);
 }
 
-//  The gateways will expect one more message than they receive.
+//  With TALLY_ALL, the gateways will expect one more message than they receive.
 static void
-s_pass_on_loss (pubsub_t *self, topic_t *topic)
+s_pass_on_loss (pubsub_t *self, topic_t *topic, tally_scope_t scope)
 {
-    topic->passed++;
+    topic->passed += scope == TALLY_ALL;
     pubsub_tally_changed (self, topic);
     pubsub_natives_lose (self, topic);
 }
@@ -322,9 +341,11 @@ pubsub_tally_assume_loss (pubsub_t *self, topic_t *topic, const pubsub_sender_t 
                           bool may_have_published)
 {
     const topic_source_t *source = s_find_source (topic, sender->member);
-    bool is_accounted_for = source && source->is_final && source->tally.process == sender->process;
-    if (!is_accounted_for && (may_have_published || s_has_events (topic)) && !topic_is_tally (topic))
-        s_pass_on_loss (self, topic);
+    bool is_accounted_for = source && source->is_final
+                            && source->tallies[TALLY_ALL].process == sender->process;
+    if (!is_accounted_for && (may_have_published || topic->matches_events) && !topic_is_tally (topic))
+        s_pass_on_loss (self, topic,
+                        may_have_published || s_has_events (topic, TALLY_ALL) ? TALLY_ALL : TALLY_NATIVE);
 }
 
 static void
@@ -337,11 +358,12 @@ s_check_entry (pubsub_t *self, const message_t *report, const tally_entry_t *ent
     if (!source)
         return;
     uint64_t process = tally_process (report->number);
-    bool has_early_loss = source->tally.process != process && s_shows_early_loss (self, topic, source, entry);
-    source->unreported = 0;
+    message_tally_t *tally = &source->tallies[entry->scope];
+    bool has_early_loss = tally->process != process && s_shows_early_loss (self, topic, source, entry);
+    source->unreported[entry->scope] = 0;
     source->is_final = report->number & TALLY_IS_FINAL;
-    if (tally_shows_loss (&source->tally, process, entry->count) || has_early_loss)
-        s_pass_on_loss (self, topic);
+    if (tally_shows_loss (tally, process, entry->count) || has_early_loss)
+        s_pass_on_loss (self, topic, entry->scope);
 }
 
 void

@@ -4,7 +4,6 @@
 
 #include "base/text/glob.h"
 #include "base/hash.h"
-#include "redis_pattern.h"
 
 #define S_STEPS_MAX 100000 // For matching one pattern against all names
 
@@ -24,24 +23,24 @@ recent_channels_add (recent_channels_t *self, bytes_t channel, uint64_t publishe
 
 //  Adds its cost to `steps`. Once they are used up, every channel is assumed to match.
 static bool
-s_may_match (const recent_channel_t *slot, bytes_t pattern, uint64_t *steps)
+s_may_match (const recent_channel_t *slot, bytes_t pattern, tally_scope_t scope, uint64_t *steps)
 {
     bytes_t channel = bytes_of (slot->name, slot->size);
     if (!slot->size || *steps >= S_STEPS_MAX)
         return true;
     uint64_t cost = 0;
-    bool matches = redis_pattern_may_match (pattern, channel)
+    bool matches = tally_scope (TOPIC_PATTERN, pattern, channel) == scope
                    && glob_match_within (pattern, channel, S_STEPS_MAX, &cost);
     *steps += cost;
     return matches;
 }
 
 static uint64_t
-s_last_match (const recent_channels_t *self, bytes_t pattern)
+s_last_match (const recent_channels_t *self, bytes_t pattern, tally_scope_t scope)
 {
     uint64_t last = 0, steps = 0;
     for (const recent_channel_t *slot = self->slots; slot < self->slots + RECENT_CHANNELS_SLOTS; slot++) {
-        if (slot->published_at > last && s_may_match (slot, pattern, &steps))
+        if (slot->published_at > last && s_may_match (slot, pattern, scope, &steps))
             last = slot->published_at;
         if (slot->forgotten_at > last)
             last = slot->forgotten_at;
@@ -50,10 +49,10 @@ s_last_match (const recent_channels_t *self, bytes_t pattern)
 }
 
 uint64_t
-recent_channels_last (const recent_channels_t *self, topic_kind_t kind, bytes_t name)
+recent_channels_last (const recent_channels_t *self, topic_kind_t kind, bytes_t name, tally_scope_t scope)
 {
     if (kind == TOPIC_PATTERN)
-        return s_last_match (self, name);
+        return s_last_match (self, name, scope);
     uint64_t hash = hash_bytes (name);
     const recent_channel_t *slot = &self->slots[hash % RECENT_CHANNELS_SLOTS];
     return slot->hash == hash ? slot->published_at : slot->forgotten_at;

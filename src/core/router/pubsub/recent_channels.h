@@ -8,7 +8,7 @@
 #ifndef RECENT_CHANNELS_H_INCLUDED
 #define RECENT_CHANNELS_H_INCLUDED
 
-#include "protocol/topic.h"
+#include "tally.h"
 
 #define RECENT_CHANNELS_SLOTS 2048
 #define RECENT_CHANNELS_NAME_MAX 103 // A longer name is assumed to match every pattern
@@ -28,8 +28,8 @@ typedef struct {
 void
 recent_channels_add (recent_channels_t *self, bytes_t channel, uint64_t published_at);
 
-//  Returns the latest time at which a Redis client's channel or pattern can have had a message, or 0.
+//  Returns the latest time at which a channel or pattern can have had a message in this scope, or 0.
 uint64_t
-recent_channels_last (const recent_channels_t *self, topic_kind_t kind, bytes_t name);
+recent_channels_last (const recent_channels_t *self, topic_kind_t kind, bytes_t name, tally_scope_t scope);
 
 #endif

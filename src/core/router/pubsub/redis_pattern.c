@@ -20,3 +20,12 @@ redis_pattern_may_match (bytes_t pattern, bytes_t channel)
     return channel.size < size || memcmp (channel.data, PUBSUB_OWN, size) != 0
            || redis_pattern_is_internal (pattern);
 }
+
+//  The first byte is enough to rule out most patterns.
+bool
+redis_pattern_may_hide (bytes_t pattern)
+{
+    const char starts[] = { '*', '?', '[', '\\', REDIS_SHARD_PREFIX, PUBSUB_OWN[0] };
+    return pattern.size && memchr (starts, pattern.data[0], sizeof starts)
+           && !redis_pattern_is_internal (pattern);
+}

@@ -15,4 +15,8 @@ redis_pattern_is_internal (bytes_t pattern);
 bool
 redis_pattern_may_match (bytes_t pattern, bytes_t channel);
 
+//  False if the pattern certainly matches none of the channels that redis_pattern_may_match hides from it.
+bool
+redis_pattern_may_hide (bytes_t pattern);
+
 #endif

@@ -26,7 +26,8 @@ typedef struct topic_subscription {
     topic_t *topic;
     uint32_t count; // Number of subscribers that it represents; 0: not sent
     bool wanted;
-    bool has_gap; // One that no later message would reveal
+    bool has_gap;     // One that no later message would reveal
+    bool is_starting; // See subscribers_report_starts
     //  Sets of publishers: those from which it has had a message, those whose last message was dropped, and
     //  those of them whose gap has aged
     uint64_t heard, missed, aged;
@@ -34,11 +35,12 @@ typedef struct topic_subscription {
 
 typedef struct sub_connection {
     uint32_t key;
-    bool open, excess;
+    bool open, excess, is_proxy;
     bool gone;             // Of a member that has left
     node_id_t node;        // 0: not sent
     uint64_t since, heard; // Start of the current period, and requests in it
     uint64_t count, junk;
+    uint64_t starting; // Subscriptions with is_starting
     LIST_HEAD (, topic_subscription) subscriptions;
 } sub_connection_t;
 
@@ -146,6 +148,8 @@ s_add (subscribers_t *self, sub_connection_t *of, topic_t *topic)
     LIST_INSERT_HEAD (&of->subscriptions, subscription, list);
     if (self->config.listed)
         LIST_INSERT_HEAD (&topic->listed, subscription, siblings);
+    subscription->is_starting = of->is_proxy && topic->kind != TOPIC_SYNC;
+    of->starting += subscription->is_starting;
     of->count++;
     topic->references++;
     self->stats.subscriptions++;
@@ -159,6 +163,7 @@ s_remove (subscribers_t *self, topic_subscription_t *subscription)
     LIST_REMOVE (subscription, list);
     if (self->config.listed)
         LIST_REMOVE (subscription, siblings);
+    subscription->of->starting -= subscription->is_starting;
     subscription->of->count--;
     subscription->topic->references--;
     self->stats.subscriptions--;
@@ -319,6 +324,49 @@ subscribers_lose (subscribers_t *self, bytes_t topic, const subscribers_outlet_t
     }
 }
 
+//  The gap remains if the queue is full.
+static void
+s_send_notice (topic_subscription_t *subscription, const subscribers_outlet_t *outlet)
+{
+    uint8_t frame[TOPIC_SIZE_MAX];
+    const topic_t *topic = subscription->topic;
+    size_t size = topic_write ((topic_kind_t) topic->kind, topic_name (topic), frame);
+    subscription->missed = subscription->aged = 0;
+    subscription->has_gap = !outlet->send (outlet->arg, subscription->of->key, bytes_of (frame, size),
+                                           bytes_of (WIRE_SIGNATURE, WIRE_SIGNATURE_SIZE));
+}
+
+void
+subscribers_mark_proxy (subscribers_t *self, uint32_t key)
+{
+    sub_connection_t *connection = s_connection (self, key);
+    if (connection)
+        connection->is_proxy = true;
+}
+
+//  The newest subscriptions are at the front of the list, so this rarely visits the others.
+bool
+subscribers_report_starts (subscribers_t *self, uint32_t key, uint64_t rounds,
+                           const subscribers_outlet_t *outlet)
+{
+    sub_connection_t *connection = s_connection (self, key);
+    if (!connection)
+        return false;
+    uint64_t left = connection->starting;
+    for (topic_subscription_t *at = LIST_FIRST (&connection->subscriptions); at && left;
+         at = LIST_NEXT (at, list)) {
+        left -= at->is_starting;
+        if (!at->is_starting || at->topic->confirm_round > rounds)
+            continue;
+        at->is_starting = false;
+        connection->starting--;
+        s_send_notice (at, outlet);
+        if (at->has_gap)
+            outlet->has_gap (outlet->arg, key);
+    }
+    return connection->starting > 0;
+}
+
 subscribers_gaps_t
 subscribers_report_gaps (subscribers_t *self, uint32_t key, bool ages, const subscribers_outlet_t *outlet)
 {
@@ -331,13 +379,8 @@ subscribers_report_gaps (subscribers_t *self, uint32_t key, bool ages, const sub
             subscription->aged = subscription->missed;
         }
         if (subscription->has_gap) {
-            uint8_t frame[TOPIC_SIZE_MAX];
-            const topic_t *topic = subscription->topic;
-            size_t size = topic_write ((topic_kind_t) topic->kind, topic_name (topic), frame);
             gaps.is_due = true;
-            subscription->missed = subscription->aged = 0;
-            subscription->has_gap = !outlet->send (outlet->arg, key, bytes_of (frame, size),
-                                                   bytes_of (WIRE_SIGNATURE, WIRE_SIGNATURE_SIZE));
+            s_send_notice (subscription, outlet);
         }
         gaps.is_pending |= subscription->has_gap || subscription->missed;
     }

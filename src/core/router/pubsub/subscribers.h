@@ -91,6 +91,17 @@ typedef struct {
 subscribers_gaps_t
 subscribers_report_gaps (subscribers_t *self, uint32_t key, bool ages, const subscribers_outlet_t *outlet);
 
+//  Marks an open connection as a proxy's. The subscribers behind it do not see it reconnect, and the
+//  subscriptions that it repeats look like new ones. So each of its subscriptions begins with a gap notice.
+void
+subscribers_mark_proxy (subscribers_t *self, uint32_t key);
+
+//  Sends those notices for the subscriptions that all members know after this many barriers. A subscriber
+//  would otherwise reload its state before the gap has ended. Returns true if others still have to wait.
+bool
+subscribers_report_starts (subscribers_t *self, uint32_t key, uint64_t rounds,
+                           const subscribers_outlet_t *outlet);
+
 //  True while a connection is open and within its limits.
 bool
     subscribers_is_open (const subscribers_t *self, uint32_t key);

@@ -2,10 +2,12 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "tally.h"
 
+static constexpr uint64_t NATIVE_PATTERN = 'P'; // The kind of an entry with TALLY_NATIVE
+
 void
 tally_add_entry (buf_t *report, const tally_entry_t *entry)
 {
-    wire_add_uint (report, entry->kind);
+    wire_add_uint (report, entry->scope == TALLY_NATIVE ? NATIVE_PATTERN : entry->kind);
     wire_add_bytes (report, entry->name);
     wire_add_uint (report, entry->count);
     wire_add_uint (report, entry->since_join);
@@ -17,9 +19,11 @@ bool
 tally_next_entry (mp_reader_t *report, tally_entry_t *entry)
 {
     uint64_t kind;
-    if (!mp_uint (report, &kind) || (kind != TOPIC_CHANNEL && kind != TOPIC_PATTERN))
+    if (!mp_uint (report, &kind)
+        || (kind != TOPIC_CHANNEL && kind != TOPIC_PATTERN && kind != NATIVE_PATTERN))
         return false;
-    entry->kind = (topic_kind_t) kind;
+    entry->kind = kind == TOPIC_CHANNEL ? TOPIC_CHANNEL : TOPIC_PATTERN;
+    entry->scope = kind == NATIVE_PATTERN ? TALLY_NATIVE : TALLY_ALL;
     return mp_bytes (report, &entry->name) && topic_name_valid (entry->name)
            && mp_uint (report, &entry->count) && mp_uint (report, &entry->since_join)
            && mp_uint (report, &entry->before_join_age) && mp_uint (report, &entry->last_age);

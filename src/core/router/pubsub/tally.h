@@ -34,6 +34,10 @@ tally_process (uint64_t report_number)
     return report_number & ~TALLY_FLAGS;
 }
 
+//  Some channels reach only the native subscribers of a pattern (redis_pattern.h). Their messages are counted
+//  separately between members, so that losing one does not disconnect the pattern's Redis subscribers.
+typedef enum { TALLY_ALL, TALLY_NATIVE, TALLY_SCOPES } tally_scope_t;
+
 typedef struct {
     topic_kind_t kind;
     bytes_t name;
@@ -43,6 +47,7 @@ typedef struct {
     uint64_t since_join;      // Messages sent since the join
     uint64_t before_join_age; // Of the last message before the join
     uint64_t last_age;        // Of the last message
+    tally_scope_t scope;      // TALLY_NATIVE needs FEATURE_NATIVE_TALLY
 } tally_entry_t;
 
 //  Reports give ages instead of times, so that the members' clocks need not agree. An age is one more than
@@ -53,11 +58,11 @@ tally_age (uint64_t published_at, uint64_t now)
     return published_at ? now - published_at + 1 : 0;
 }
 
-//  Only messages that a Redis subscriber of the topic would receive are counted.
-static inline bool
-tally_includes (topic_kind_t kind, bytes_t name, bytes_t channel)
+//  Tells which of a topic's subscribers receive a message on this channel.
+static inline tally_scope_t
+tally_scope (topic_kind_t kind, bytes_t name, bytes_t channel)
 {
-    return kind != TOPIC_PATTERN || redis_pattern_may_match (name, channel);
+    return kind != TOPIC_PATTERN || redis_pattern_may_match (name, channel) ? TALLY_ALL : TALLY_NATIVE;
 }
 
 void

@@ -162,6 +162,8 @@ topics_add (topics_t *self, topic_kind_t kind, bytes_t name)
     if (topic->matches_events && self->stats.key_events++ == 0)
         self->sent++; // Some may have been left out
     topic->number = topic->own = self->sent;
+    for (tally_scope_t scope = TALLY_ALL; scope < TALLY_SCOPES; scope++)
+        topic->outputs[scope].numbered = self->sent;
     hash_table_add (&self->topics, &topic->link);
     s_set_idle (self, topic, true);
     return topic;

@@ -18,10 +18,17 @@ typedef enum { TOPIC_HOP_MESH, TOPIC_HOP_LOCAL, TOPIC_HOPS } topic_hop_t;
 //  The messages that have arrived from one other member.
 typedef struct {
     uint64_t member;
-    message_tally_t tally;
-    uint64_t unreported; // Messages since the member's last report for this topic
+    message_tally_t tallies[TALLY_SCOPES];
+    uint64_t unreported[TALLY_SCOPES]; // Messages since the member's last report for this topic
     bool is_final; // The member's process has reported its final count
 } topic_source_t;
+
+//  The messages of one scope that this member has published to a topic.
+typedef struct {
+    uint64_t numbered; // Starts like `number`, so that a topic that was forgotten does not repeat its counts
+    uint64_t count_at_join, before_join_at, last_at; // See tally_entry_t
+    uint32_t batched; // Those in the topic's batch, which reports will count once it is sent
+} topic_output_t;
 
 typedef struct topic topic_t;
 TAILQ_HEAD (topic_queue, topic);
@@ -48,14 +55,12 @@ struct topic {
         TAILQ_ENTRY (topic) link;
     } hops[TOPIC_HOPS];
     uint64_t passed; // Messages for this node's subscribers, including lost ones
-    uint64_t uncounted;                              // Numbered messages that tally_includes rejects
-    uint64_t count_at_join, before_join_at, last_at; // See tally_entry_t
+    topic_output_t outputs[TALLY_SCOPES];
     uint64_t subscribed_at;                          // Since when `here` has been positive, or 0
     uint64_t confirm_round; // The first barrier that began after that time
     uint32_t known_members;                          // The previous value of `members`
     topic_source_t *sources;
     uint32_t sources_count;
-    uint32_t batched; // Messages in `batch` that reports will count once it is sent
     uint32_t reported;
     bool matches_events; // Key events may be published to it
     bool waiting, changed, followed;

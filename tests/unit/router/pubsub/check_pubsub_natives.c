@@ -82,6 +82,53 @@ TEST_LOOP (only_the_topic_that_has_lost_its_last_message_has_a_gap, 0, 2)
     ck_assert_uint_eq (s_native_gaps, _i);
 }
 
+//  A Redis client with the same pattern does not receive these channels, so it must stay connected.
+TEST_LOOP (a_pattern_has_a_gap_in_channels_that_redis_patterns_skip, 0, 4)
+{
+    const char *channel = _i & 1 ? "\1shard" : KEY_EVENT_CHANNEL "default";
+    bool is_lost = _i & 2;
+    s_begin ();
+    s_subscribe (s_natives, bytes_of ("p*", sizeof "p*"), true);
+    s_run (500);
+    s_publish (channel);
+    s_run (500);
+    const topic_t *pattern = topics_find (pubsub_topics (s_local), TOPIC_PATTERN, bytes_str ("*"));
+    uint64_t for_gateways = pattern->passed;
+    s_mesh_drops = is_lost;
+    s_publish (channel);
+    s_run (500);
+    s_mesh_drops = false;
+    s_run (2 * TALLY_REPEAT_MS);
+    ck_assert_uint_eq (s_native_gaps, is_lost);
+    ck_assert_uint_eq (pattern->passed, for_gateways);
+}
+
+TEST (key_events_that_another_member_drops_leave_a_gap_for_a_pattern)
+{
+    s_begin ();
+    s_subscribe (s_natives, bytes_of ("p*", sizeof "p*"), true);
+    s_run (500);
+    pubsub_events_lost (s_remote);
+    s_run (2 * TALLY_REPEAT_MS);
+    ck_assert_uint_eq (s_native_gaps, 1);
+}
+
+TEST (a_proxy_gets_its_notice_once_all_members_know_the_subscription)
+{
+    s_begin ();
+    subscribers_mark_proxy (s_natives, 0);
+    s_subscribe (s_natives, NEWS, true);
+    pubsub_turn (s_local, s_now);
+    ck_assert (subscribers_report_starts (s_natives, 0, pubsub_ended_rounds (s_local), &s_outlet));
+    ck_assert_uint_eq (s_notices, 0);
+    s_run (500);
+    for (int again = 0; again < 2; again++) {
+        ck_assert (!subscribers_report_starts (s_natives, 0, pubsub_ended_rounds (s_local), &s_outlet));
+        s_subscribe (s_natives, NEWS, true);
+    }
+    ck_assert_uint_eq (s_notices, 1);
+}
+
 TEST (messages_before_the_confirmation_are_no_gap)
 {
     s_begin ();

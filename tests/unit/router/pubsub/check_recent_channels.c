@@ -10,7 +10,7 @@ static recent_channels_t s_recent;
 static uint64_t
 s_last (topic_kind_t kind, const char *name)
 {
-    return recent_channels_last (&s_recent, kind, bytes_str (name));
+    return recent_channels_last (&s_recent, kind, bytes_str (name), TALLY_ALL);
 }
 
 TEST_CASE ("channels");
