@@ -31,6 +31,7 @@ zgrid_SOURCES = \
     src/cmd/transfer/source_aof.c src/cmd/transfer/import.c src/cmd/transfer/import_audit.c \
     src/cmd/transfer/import_passes.c src/cmd/transfer/import_signals.c src/cmd/transfer/input_csv.c \
     src/cmd/transfer/input_elements.c src/cmd/transfer/input_entry.c src/cmd/transfer/input_json.c \
+    src/cmd/transfer/input_resp.c \
     src/cmd/transfer/input_tsv.c src/cmd/transfer/load.c src/cmd/transfer/resp_client.c src/cmd/transfer/snapshots.c \
     src/cmd/transfer/source.c src/cmd/transfer/source_field_ttls.c src/cmd/transfer/source_olric.c \
     src/cmd/transfer/source_rdb.c src/cmd/transfer/source_redis.c src/cmd/transfer/source_redis_read.c \

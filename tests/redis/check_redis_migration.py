@@ -269,7 +269,15 @@ def goes_back_to_redis(target):
                 reads = [("DBSIZE",), ("MGET", b"\0\xff\r\n", "", "session"), ("PFCOUNT", "visitors"), ("TTL", "")]
                 check(send_all(theirs, reads) == send_all(ours, reads) and 4000 < theirs.value("TTL", "session") <= 5000,
                       "the strings")
-    Tool(*target.words, "load", "-", "--format", "resp").ends(2, "USAGE")
+        with target.wire() as copy, tempfile.NamedTemporaryFile() as file:
+            file.write(commands)
+            file.flush()
+            Tool(*target.words, "--map", "default:9", "load", file.name).ends(0)
+            copy.value("SELECT", 9)
+            for prefix in "small:", "large:":
+                check(contents(copy, prefix) == contents(ours, prefix), "`load` has changed " + prefix)
+            check(all(groups(copy, key) == groups(ours, key) for key in ("large:stream", "unused")), "`load` has changed groups")
+            check(send_all(copy, reads) == send_all(ours, reads), "`load` has changed the strings")
 
 
 def counts_a_zgrid_source(target):

@@ -16,7 +16,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 
-from releases import Error, format_version, file_states, plain, run
+from releases import Error, format_version, file_states, run
 import fixture_workloads
 import samples
 from fixture_servers import MEMBERS, PARTITIONS, Servers
@@ -182,31 +182,29 @@ def restore(fixture: Fixture, map: str | None = None) -> None:
         verify_contents(node, fixture, Source.MAP_BACKUP if map else Source.BACKUP)
 
 
-def load_file(node: Servers, map: str, path: str) -> None:
-    """Redis commands go to the node's database 0, as `redis-cli --pipe` would send them."""
-    if not path.endswith(".resp"):
-        node.zgrid("--timeout", "30s", "--map", map, "load", path)
-        return
-    with node.wire() as wire, ThreadPoolExecutor(1) as sender:
-        sender.submit(wire.send, pathlib.Path(path).read_bytes() + b"ECHO end-of-dump\r\n")
-        while (reply := plain(wire.reply())) != b"end-of-dump":
-            check(not isinstance(reply, Error), f"a command of {path} has failed: {reply}")
-
-
 def load_dump(fixture: Fixture) -> None:
     map = fixture.name.split(".")[0]
     with fixture.unpack() as path, Servers(None, settings={"gateway.map": map}) as node:
         node.serve()
-        load_file(node, map, path)
-        if path.endswith(".resp") and "Hashes" in fixture.samples:
-            #  The file has a SET for each of them, and the server cannot know where a command came from.
-            with node.peer() as peer:
-                check(HASHES.count_strings(peer) == len(HASHES.KEYS), "SET has not stored a string")
-            mark = b'"type":"string",'  # doc/upgrading.md converts them by removing this
-            marked = [line for line in node.zgrid("--map", map, "dump").splitlines(True) if mark in line]
-            pathlib.Path(path + ".jsonl").write_bytes(b"".join(marked).replace(mark, b""))
-            load_file(node, map, path + ".jsonl")
+        node.zgrid("--timeout", "30s", "--map", map, "load", path)
         verify_contents(node, fixture, Source.DUMP)
+
+
+def copy_unswept_hashes(fixture: Fixture) -> None:
+    """An import or a dump of a server that has not converted its old hashes yet."""
+    with fixture.servers() as source, Servers(None, network="127.0.4") as target:
+        source.serve("--adopt")
+        target.serve()
+        with source.peer() as peer:
+            check(HASHES.count_strings(peer) == len(HASHES.KEYS), "the source has converted its hashes")
+        for format in None, "jsonl", "resp":
+            if format:
+                target.zgrid("--timeout", "30s", "load", "-", data=source.zgrid("--timeout", "30s", "dump", "--format", format))
+            else:
+                target.zgrid("--timeout", "30s", "import", f"redis://{source.first.host}:{source.first.client_port}/0")
+            with target.store(Source.DUMP) as store:
+                HASHES.verify_converted(store)
+            target.zgrid("--timeout", "30s", "destroy", "--yes")
 
 
 def copy_lookalike() -> None:
@@ -224,7 +222,7 @@ def copy_lookalike() -> None:
                     target.zgrid("restore", path)
                 else:
                     pathlib.Path(path).write_bytes(source.zgrid("dump", "--format", name.split(".")[1]))
-                    load_file(target, samples.MAP, path)
+                    target.zgrid("--timeout", "30s", "load", path)
                 with target.store() as store:
                     HASHES.verify_lookalike(store)
 

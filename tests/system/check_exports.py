@@ -163,6 +163,27 @@ def copies_busy_queues(server):
         worker.join()
 
 
+def loads_only_whole_resp_entries(server: Server) -> None:
+    def load(*lines: str, cut: int = 0, code: int = 0) -> dict[str, object]:
+        text = "".join("*%d\r\n" % len(line.split()) + "".join("$%d\r\n%s\r\n" % (len(word), word) for word in line.split())
+                       for line in lines)
+        server.tool("--map", "resp", "load", "-", text=text[:len(text) - cut], code=code)
+        found = {}
+        for line in map(json.loads, server.tool("--map", "resp", "dump").stdout.splitlines()):
+            found[line["key"]] = line["value"] if "value" in line else found.get(line["key"], 0) + len(line["elements"])
+        server.peer.ask("DESTROY", "resp")
+        return found
+
+    large = ["DEL list"] + ["RPUSH list " + " ".join(["x" * 1000] * 600)] * 5
+    check(load(*large, "SET a 1") == {"list": 3000, "a": "1"}, "a collection in several parts")
+    check(load(*large, "DEL list", "SET a 1") == {"a": "1"} and not load(*large, "DEL list"), "a withdrawn collection")
+    check(load(*large, "DEL list", "RPUSH list x") == {"list": 1}, "a collection that starts over")
+    check(load("SET a 1", *large, cut=9, code=6) == {"a": "1"}, "a truncated collection")
+    check(not load("SET a 1", "PEXPIREAT a 99999999999999", cut=9, code=6), "a string without its TTL")
+    for foreign in "INCR b", "RPUSH b x", "DEL b", "SET b 1 EX 5":
+        check(load("SET a 1", foreign, code=6) == {"a": "1"}, foreign)
+
+
 def fails_after_evictions(server):
     lines = "".join('{"key":"%d","value":"x"}\n' % number for number in range(5000))
     backup = os.path.join(server.folder, "cache")
@@ -265,8 +286,9 @@ def scenario():
         with zgp.Peer(disk.context, disk.node.endpoint, 20 * PATIENCE) as peer, \
                 socket.create_connection((disk.node.host, disk.node.client_port), 20 * PATIENCE) as connection:
             server = Server(disk, peer, connection)
-            for test in (dumps_all_jobs, copies_leases_of_all_kinds, copies_busy_queues, fails_after_evictions,
-                         names_what_it_omits, reads_without_using, follows_redis_commands, overwrites_jobs_only_if_asked):
+            for test in (dumps_all_jobs, copies_leases_of_all_kinds, copies_busy_queues, loads_only_whole_resp_entries,
+                         fails_after_evictions, names_what_it_omits, reads_without_using, follows_redis_commands,
+                         overwrites_jobs_only_if_asked):
                 test(server)
 
 

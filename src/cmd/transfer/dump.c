@@ -169,6 +169,7 @@ s_print (dump_t *self, zgrid_bytes_t key, const zgrid_entry_t *entry)
         s_fail (self, status, nullptr);
         return true;
     }
+    self->resp.is_marked = is_marked;
     if (s_options.format == FORMAT_RESP)
         return s_print_string_as_resp (self, name, value, is_old_hash, entry->ttl_ms);
     if (s_options.format == FORMAT_CSV)

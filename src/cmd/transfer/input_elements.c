@@ -68,8 +68,8 @@ s_add_element (input_entry_t *self, const json_t *element, copy_stream_id_t *las
     return error;
 }
 
-static bool
-s_has_type (bytes_t word, char type)
+bool
+input_entry_has_type (bytes_t word, char type)
 {
     copy_stream_id_t id;
     uint64_t number;
@@ -90,8 +90,9 @@ s_add_group_row (buf_t *out, const json_t *row)
     wire_add_array (out, info->words);
     for (size_t at = 0; !error && at < info->words; at++) {
         const json_t *word = json_array_get (row, at);
-        error = s_has_type (s_text (word), info->types[at]) ? s_add_word (out, word)
-                                                            : "expected valid IDs and numbers, in quotes";
+        error = input_entry_has_type (s_text (word), info->types[at])
+                    ? s_add_word (out, word)
+                    : "expected valid IDs and numbers, in quotes";
     }
     return error;
 }

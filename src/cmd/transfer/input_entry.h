@@ -18,7 +18,7 @@ typedef enum {
     "the text is not valid UTF-8; save the file as UTF-8, or name its encoding, as in --encoding windows-1252"
 
 //  Marks a string that only looks like an old hash. It is the field `type` in JSON, and in CSV the cell
-//  `value` beside `value64`.
+//  `value` beside `value64`. In RESP, such a string has the command MSET instead of SET.
 #define INPUT_STRING_MARK "string"
 
 typedef struct {
@@ -65,6 +65,32 @@ input_entry_tsv_ambiguity (quotes_t quotes, bool tabs_in_values, bytes_t line);
 //  Reads the fields of a collection from `json`, and adds their number to *fields. Returns NULL or an error.
 const char *
 input_entry_read_collection (input_entry_t *self, size_t *fields);
+
+//  Checks a word against one of the types of copy_group_info_t.
+[[nodiscard]] bool
+input_entry_has_type (bytes_t word, char type);
+
+//  In a RESP dump, an entry consists of several commands.
+typedef struct {
+    const bytes_t *words;
+    uint32_t count;
+} input_command_t;
+
+typedef enum {
+    INPUT_UNRELATED, // The command has another key, or the entry has none yet
+    INPUT_REPLACES,  // It starts a new entry with the same key
+    INPUT_EXTENDS,   // It adds elements
+    INPUT_ENDS       // It sets the TTL
+} input_relation_t;
+
+[[nodiscard]] bool
+input_entry_is_resp (bytes_t text);
+[[nodiscard]] input_relation_t
+input_entry_relation (const input_entry_t *self, input_command_t command);
+
+//  Clear the entry first if the command is unrelated to it or replaces it. Returns nullptr or an error.
+[[nodiscard]] const char *
+input_entry_add_command (input_entry_t *self, input_command_t command, uint64_t unix_now);
 
 //  Formats an error for a parser to return.
 const char *

@@ -17,12 +17,14 @@
 #include "cmd/zgrid/terminal/progress.h"
 #include "data/collections/unswept_hash.h"
 #include "host/clocks.h"
+#include "redis/protocol/resp_parser.h"
 #include "evictions.h"
 #include "input_entry.h"
 #include "target.h"
 
 #define SHOWN_MAX 20              // Most errors that are printed one by one
 #define SAMPLE_BYTES (256u << 10) // The format and the layout are detected in this much text
+#define PART_BYTES (1u << 20)     // A larger collection in a RESP dump is stored in parts
 #define TRACKED_KEYS (1u << 20)   // Duplicates are detected among this many keys of a table
 
 static struct {
@@ -31,7 +33,8 @@ static struct {
     bool allow_duplicates, allow_eviction;
 } s_options;
 
-typedef enum { FORMAT_AUTO, FORMAT_CSV, FORMAT_JSONL, FORMAT_TSV } format_t; // In the order of --format
+//  In the order of --format
+typedef enum { FORMAT_AUTO, FORMAT_CSV, FORMAT_JSONL, FORMAT_TSV, FORMAT_RESP } format_t;
 
 typedef struct {
     const tool_t *tool;
@@ -381,6 +384,103 @@ s_load_rows (load_t *self)
 }
 
 //  ------------------------------------------------------------------------------------------------
+//  RESP
+
+//  Returns false at the end of the file, and after setting lines.wrong. The command stays in the buffer until
+//  the next read.
+static bool
+s_peek_command (load_t *self, resp_t *parser, input_command_t *command, bytes_t *raw)
+{
+    resp_step_t step = RESP_MORE;
+    bytes_t text = {};
+    for (bool last = false; step == RESP_MORE && !last && !self->lines.wrong && !ferror (self->lines.file);) {
+        text = lines_peek (&self->lines, text.size + 1, &last);
+        if (text.size)
+            step = *text.data == '*' ? resp_next (parser, text, &raw->size) : RESP_BAD;
+    }
+    raw->data = text.data;
+    if (step == RESP_COMMAND)
+        command->words = resp_args (parser, &command->count);
+    else if (text.size && !self->lines.wrong)
+        self->lines.wrong = step == RESP_MORE ? "the file ends in the middle of a command; copy it again"
+                            : step == RESP_NOMEM
+                                ? "out of memory"
+                                : "this is not a command in RESP; if the file's line endings "
+                                  "or encoding were converted, copy it again unchanged";
+    return step == RESP_COMMAND;
+}
+
+//  Stores the elements so far as one part of a large collection.
+static void
+s_store_part (load_t *self, input_entry_t *entry)
+{
+    entry->part++;
+    entry->more = true;
+    s_store_collection (self, entry);
+    entry->more = false;
+    buf_reset (&entry->elements);
+    entry->value.size = 0;
+}
+
+static void
+s_end_entry (load_t *self, input_entry_t *entry)
+{
+    bool is_lone_deletion = entry->blank && entry->own_key && !entry->part;
+    entry->part += entry->part > 0;
+    if (entry->own_key)
+        s_accept (self, entry, is_lone_deletion ? "DEL is not followed by the elements of its key" : nullptr);
+}
+
+//  A dump deletes a collection again if it has disappeared or changed while it was being read.
+static void
+s_withdraw_entry (load_t *self, input_entry_t *entry)
+{
+    entry->part = 0;
+    entry->value.size = 0;
+    entry->blank |= entry->type == COPY_STRING;
+    s_accept (self, entry, nullptr);
+}
+
+//  An entry is stored only when the next one begins, because elements or a TTL may still follow.
+static void
+s_load_commands (load_t *self)
+{
+    static const resp_limits_t limits = { INPUT_LINES_SIZE_MAX, 2 * INPUT_LINES_SIZE_MAX, RESP_ARGS_MAX };
+    resp_t *parser = resp_new (&limits);
+    input_entry_t entry = {};
+    input_command_t command;
+    bool was_withdrawn = false;
+    if (!parser)
+        self->lines.wrong = "out of memory";
+    for (bytes_t raw;
+         !self->stopped && !self->lines.wrong && s_peek_command (self, parser, &command, &raw);) {
+        input_relation_t relation = input_entry_relation (&entry, command);
+        if (relation == INPUT_REPLACES || (relation == INPUT_UNRELATED && was_withdrawn && entry.blank))
+            s_withdraw_entry (self, &entry);
+        else if (relation == INPUT_UNRELATED)
+            s_end_entry (self, &entry);
+        else if (relation == INPUT_EXTENDS && entry.elements.size >= PART_BYTES)
+            s_store_part (self, &entry);
+        was_withdrawn = relation == INPUT_REPLACES;
+        self->line = entry.own_key ? self->line : self->lines.number + 1;
+        self->lines.wrong = input_entry_add_command (&entry, command, clocks_ms (CLOCK_REALTIME));
+        uint64_t lines = 0;
+        for (size_t at = 0; at < raw.size; at++)
+            lines += raw.data[at] == '\n';
+        if (!self->lines.wrong)
+            lines_skip (&self->lines, raw.size, lines);
+    }
+    bool is_whole = !self->lines.wrong && !ferror (self->lines.file);
+    if (self->stopped || !entry.own_key || (was_withdrawn && entry.blank) || (!is_whole && entry.part))
+        input_entry_clear (&entry);
+    else if (is_whole)
+        s_end_entry (self, &entry);
+    else
+        s_accept (self, &entry, "the entry that starts here was not loaded, because it may be incomplete");
+    resp_destroy (&parser);
+}
+
+//  ------------------------------------------------------------------------------------------------
 //  The beginning of the file
 
 static bool
@@ -508,6 +608,14 @@ s_examine (load_t *self)
     bytes_t text = lines_peek (&self->lines, SAMPLE_BYTES, &last);
     if (self->format == FORMAT_AUTO && s_explain_binary_file (text))
         return s_refuse_file (self, 1, bytes_str (s_explain_binary_file (text)));
+    if (self->format == FORMAT_AUTO && input_entry_is_resp (text))
+        self->format = FORMAT_RESP;
+    if (self->format == FORMAT_RESP)
+        return !(s_options.key_column || s_options.value_column || s_options.header || s_options.separator
+                 || s_options.encoding || s_options.quotes)
+               || tool_reject (tool,
+                               "options for columns, quotes and encodings have no effect on a RESP dump; "
+                               "remove them, or choose another --format. Nothing was loaded");
     if (!self->options.keep_quotes && !s_examine_text (self, text))
         return false;
     if (self->format == FORMAT_AUTO && !s_options.separator && input_entry_is_json (text))
@@ -558,6 +666,8 @@ s_load (load_t *self)
     evictions_t evictions = evictions_begin (self->tool);
     if (self->format == FORMAT_CSV)
         s_load_rows (self);
+    else if (self->format == FORMAT_RESP)
+        s_load_commands (self);
     else
         s_load_lines (self);
     s_end_pending (self);
@@ -626,12 +736,12 @@ s_parse_options (load_t *self)
 
 COMMAND (
     load, HELP_MAPS + 4, 1, 1,
-    "FILE [--format auto|csv|jsonl|tsv] [--key-column COLUMN] [--value-column COLUMN] [--header "
+    "FILE [--format auto|csv|jsonl|tsv|resp] [--key-column COLUMN] [--value-column COLUMN] [--header "
     "auto|yes|no] [--separator CHARACTER] [--encoding ENCODING] [--quotes auto|keep|remove] "
     "[--allow-duplicates] [--allow-eviction]",
-    "Import entries from a CSV, JSON Lines or tab-separated file", .uses_map = true, .is_long = true,
+    "Import entries from CSV, JSON Lines, TSV or a dump", .uses_map = true, .is_long = true,
     .examples = "--map users load users.csv --key-column id",
-    OPTIONS (CHOICE ("format", "auto|csv|jsonl|tsv", s_options.format, "Input format"),
+    OPTIONS (CHOICE ("format", "auto|csv|jsonl|tsv|resp", s_options.format, "Input format"),
              CHOICE ("quotes", "auto|keep|remove", s_options.quotes, "How to treat quotes around cells"),
              STRING ("key-column", "COLUMN", s_options.key_column,
                      "Name or number of the column or JSON field that holds the key"),

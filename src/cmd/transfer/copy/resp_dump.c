@@ -125,7 +125,7 @@ resp_dump_add (resp_dump_t *self, const copy_entry_t *entry, uint64_t now, uint6
     if (!entry->present)
         return;
     if (entry->type == COPY_STRING)
-        s_write (self, bytes_str ("SET"), entry->key, entry->value);
+        s_write (self, bytes_str (self->is_marked ? "MSET" : "SET"), entry->key, entry->value);
     else if (entry->type == COPY_STREAM)
         s_add_stream_elements (self, entry);
     else

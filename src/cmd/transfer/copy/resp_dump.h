@@ -8,6 +8,8 @@
 //  Initialize with zeros. The caller takes the commands from `out`, and frees it.
 typedef struct {
     buf_t out;
+    //  The next string only looks like an old hash. MSET tells that to `zgrid load`, and Redis takes it as SET
+    bool is_marked;
     //  The stream that is being written
     bool stream_exists;
     copy_stream_id_t last_id;
