@@ -191,17 +191,24 @@ def reads_rdb_files(target):
 
 def reads_append_only_files(target):
     with Redis() as redis, Wire(redis.address) as source, tempfile.TemporaryDirectory() as scratch:
-        def run(path):
-            return target.start(path, "--map", "aof", TMPDIR=scratch)
+        def run(path, *flags):
+            return target.start(path, "--map", "aof", *flags, TMPDIR=scratch)
 
         send_all(source, [("SET", "old", 1), ("SET", "gone", 1), ("CONFIG", "SET", "appendfsync", "always", "appendonly", "yes")])
         idle = b"aof_rewrite_in_progress:0\r\naof_rewrite_scheduled:0"
         wait("the base is written", lambda: idle in source.value("INFO", "persistence"), 30)
-        send_all(source, [("SET", "new", 2), ("RPUSH", "list", "a"), ("DEL", "gone")])
+        send_all(source, [("SAVE",), ("SET", "new", 2), ("RPUSH", "list", "a"), ("DEL", "gone")])
         folder = os.path.join(redis.folder, "appendonlydir")
         base, increment, manifest = (os.path.join(folder, name) for name in sorted(os.listdir(folder)))
         for path in folder, base, manifest:
             check(run(path).ends(0).lines[-1]["verified"] == 3, "the keys of " + path)
+        rdb, single = (os.path.join(redis.folder, name) for name in ("dump.rdb", "cache.aof"))
+        run(rdb).ends(2, "MALFORMED", "appendonlydir may have writes", "Nothing was changed")
+        for path in base, increment:
+            os.utime(path, (0, 0))
+        run(rdb, "--check").ends(0)
+        shutil.copy(increment, single)
+        run(rdb).ends(2, "MALFORMED", "cache.aof may have writes")
         run(shutil.copy(base, os.path.join(redis.folder, "renamed.rdb"))).ends(2, "MALFORMED", "only one part")
         later = shutil.copy(increment, os.path.join(folder, "appendonly.aof.99.incr.aof"))
         run(folder).ends(2, "MALFORMED", "does not list")

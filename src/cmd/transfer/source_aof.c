@@ -36,16 +36,22 @@ s_read_start (const char *path, size_t limit, buf_t *out)
     return size >= 0;
 }
 
+//  Returns the bytes that follow the start of an auxiliary field, or nothing if the header lacks it.
+static bytes_t
+s_after_field (bytes_t header, const char *field)
+{
+    while (header.size && !bytes_strip_prefix (&header, field))
+        header = bytes_after (header, 1);
+    return header;
+}
+
 //  A base says what it is in its header, so it is recognized even after it has been renamed.
 static bool
 s_is_marked_as_base (const char *path)
 {
-    static const char field[] = "\372\010aof-base\300\001";
     buf_t header = BUF_INIT;
-    bool is_base = false;
     (void) s_read_start (path, S_HEADER_BYTES, &header);
-    for (size_t at = 0; !is_base && at + strlen (field) <= header.size; at++)
-        is_base = memcmp (header.data + at, field, strlen (field)) == 0;
+    bool is_base = s_after_field (buf_bytes (&header), "\372\010aof-base\300\001").size > 0;
     buf_clear (&header);
     return is_base;
 }
@@ -240,4 +246,77 @@ source_aof_find_parts (const char *path, buf_t *parts, copy_error_t *error)
     } else
         good = s_find_siblings (&self);
     return good && (!parts->failed || copy_out_of_memory (error));
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  An append-only file beside an RDB file
+
+//  The header says when the snapshot began. The file's own time is later, and changes when it is copied.
+//  Returns 0 if the time is unknown, so that every append-only file counts as newer.
+static time_t
+s_snapshot_time (const char *path)
+{
+    buf_t header = BUF_INIT;
+    (void) s_read_start (path, S_HEADER_BYTES, &header);
+    bytes_t rest = s_after_field (buf_bytes (&header), "\372\005ctime\302");
+    uint32_t seconds = 0;
+    for (size_t at = 0; rest.size >= sizeof seconds && at < sizeof seconds; at++)
+        seconds |= (uint32_t) rest.data[at] << 8 * at;
+    buf_clear (&header);
+    return seconds;
+}
+
+//  The snapshot's time has whole seconds, so a write in the same second may have come after it.
+static bool
+s_was_written_since (DIR *directory, const char *name, time_t since)
+{
+    struct stat status;
+    return fstatat (dirfd (directory), name, &status, 0) == 0 && S_ISREG (status.st_mode)
+           && status.st_size > 0 && status.st_mtime >= since;
+}
+
+//  The directory's name is a setting of Redis, so any directory with a manifest counts.
+static bool
+s_has_parts_since (DIR *parent, const char *name, time_t since)
+{
+    int file = openat (dirfd (parent), name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *directory = file >= 0 ? fdopendir (file) : nullptr;
+    bool has_manifest = strcmp (name, "appendonlydir") == 0, is_newer = !directory && errno == EACCES;
+    for (const struct dirent *entry; directory && (entry = readdir (directory));) {
+        const char *part = entry->d_name;
+        has_manifest |= s_ends_with (part, ".manifest");
+        is_newer |= (s_ends_with (part, ".aof") || s_ends_with (part, ".base.rdb"))
+                    && s_was_written_since (directory, part, since);
+    }
+    if (directory)
+        closedir (directory);
+    else if (file >= 0)
+        close (file);
+    return has_manifest && is_newer;
+}
+
+bool
+source_aof_check_none_newer (const char *rdb_path, copy_error_t *error)
+{
+    char *path = realpath (rdb_path, nullptr);
+    if (!path)
+        return copy_fail (error, ZGRID_MALFORMED, "cannot read %.1000s: %s", rdb_path, strerror (errno));
+    time_t since = s_snapshot_time (path);
+    strrchr (path, '/')[1] = 0;
+    DIR *directory = opendir (path);
+    bool good = true;
+    for (const struct dirent *entry; good && directory && (entry = readdir (directory));) {
+        const char *name = entry->d_name;
+        if (*name != '.'
+            && ((s_ends_with (name, ".aof") && s_was_written_since (directory, name, since))
+                || s_has_parts_since (directory, name, since)))
+            good = copy_fail (error, ZGRID_MALFORMED,
+                              "the append-only file %.400s%.255s may have writes that %.400s lacks; import "
+                              "that instead, or copy the RDB file to an empty directory if you want its data",
+                              path, name, rdb_path);
+    }
+    if (directory)
+        closedir (directory);
+    free (path);
+    return good;
 }

@@ -13,4 +13,9 @@
 [[nodiscard]] bool
 source_aof_find_parts (const char *path, buf_t *parts, copy_error_t *error);
 
+//  Redis prefers an append-only file to an RDB file. Returns false if one lies beside this RDB file, or in a
+//  directory there, and may have writes that the RDB file lacks.
+[[nodiscard]] bool
+source_aof_check_none_newer (const char *rdb_path, copy_error_t *error);
+
 #endif
