@@ -3,9 +3,22 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "capacity.h"
 
+#include <sys/param.h>
+
 #include "base/mem.h"
 
 #define S_MEMBERS_MAX 8 // Members that are reported by name
+
+#define S_NO_ROOM                                                                                            \
+    FINDING_NO_FLOOR_START "first raise memory.limit or add a member, because the members lack {limit} "     \
+                           "bytes for {number} replicas"
+#define S_ROOM_BY_EVICTION                                                                                   \
+    FINDING_NO_FLOOR_START "raise the memory limits or add a member, and then run `zgrid set copies "        \
+                           "{number}`; with the current limits, the new replicas would evict entries or "    \
+                           "not fit"
+#define S_ROOM_UNKNOWN                                                                                       \
+    FINDING_NO_FLOOR_START "run `zgrid set copies {number}` if the members have memory for that many "       \
+                           "replicas, which is not known at the moment"
 
 static uint64_t
 s_excess (const member_load_t *load)
@@ -119,6 +132,52 @@ s_find_worst_failure (loads_t *loads, health_fn *report, void *arg)
     return true;
 }
 
+static bool
+s_is_chosen (const void *arg, uint32_t, node_id_t id)
+{
+    const node_id_t *chosen = arg;
+    for (unsigned at = 0; at < VIEW_FLOOR_COPIES; at++)
+        if (chosen[at] == id)
+            return true;
+    return false;
+}
+
+//  Returns false if there are too few members.
+static bool
+s_place_for_floor (loads_t *loads)
+{
+    const view_t *view = loads->view;
+    for (uint32_t partition = 0; partition < view->partitions; partition++) {
+        node_id_t chosen[VIEW_FLOOR_COPIES] = {};
+        for (uint32_t count = s_lasting (view, &view->parts[partition]); count < VIEW_FLOOR_COPIES; count++) {
+            const member_t *member = loads_roomiest (loads, partition, 0, s_is_chosen, chosen);
+            if (!member)
+                return false;
+            chosen[count] = member->id;
+            loads_add (loads, partition, member);
+        }
+    }
+    return true;
+}
+
+//  A member that the new replicas would fill completely counts as too small, because it would reject writes.
+static void
+s_find_room_for_floor (loads_t *loads, bool is_known, health_fn *report, void *arg)
+{
+    finding_t finding = { .kind = FINDING_NO_FLOOR, .number = VIEW_FLOOR_COPIES };
+    is_known = is_known && s_place_for_floor (loads);
+    bool evicts = false;
+    for (uint32_t at = 0; is_known && at < loads->view->members_count; at++) {
+        const member_load_t *load = &loads->members[at];
+        uint64_t room = load->limit ? load->limit - load->limit / SIZES_TOLERANCE : UINT64_MAX;
+        finding.limit += load->kept - MIN (load->kept, room);
+        evicts |= load->bytes > room || (load->entries_limit && load->entries > load->entries_limit);
+    }
+    finding.sentence = !is_known ? S_ROOM_UNKNOWN : finding.limit ? S_NO_ROOM : S_ROOM_BY_EVICTION;
+    if (!is_known || finding.limit || evicts)
+        report (arg, &finding);
+}
+
 void
 capacity_find (loads_t *loads, health_fn *report, void *arg)
 {
@@ -126,4 +185,6 @@ capacity_find (loads_t *loads, health_fn *report, void *arg)
     s_find_missing_memory (loads, report, arg);
     if (!missing && (!loads->complete || !s_find_worst_failure (loads, report, arg)))
         report (arg, &(finding_t) { .kind = FINDING_CAPACITY_UNKNOWN });
+    if (loads->view->copies < VIEW_FLOOR_COPIES)
+        s_find_room_for_floor (loads, !missing && loads->complete, report, arg);
 }

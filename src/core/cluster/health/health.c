@@ -8,11 +8,11 @@
 
 #include "cluster/placement/voters.h"
 #include "protocol/feature.h"
+#include "capacity.h"
 
 #define S_NUMBER_MAX 24
 #define S_ID_SIZE 17 // In a name: # and 16 digits
 #define S_STANDALONE "a standalone node has only one replica of its data; take backups, or add members"
-#define S_NO_FLOOR "min_sync is 1, so an acknowledged write may be on only one member; to require two, "
 #define S_BELOW_FLOOR                                                                                        \
     "{number} partitions reject writes because they have fewer than {limit} replicas in sync; start the "    \
     "missing members or add one, or accept writes to a single replica with `zgrid set min_sync 1`"
@@ -468,19 +468,26 @@ s_count_data_members (const view_t *view)
     return count;
 }
 
-//  Names the next step that raises a floor of one. Returns nullptr if that is the usual `set copies`.
-static const char *
-s_advise_on_floor (const view_t *view)
+//  Names the next step that raises a floor of one. More replicas are advised only if they fit.
+static finding_t
+s_advise_on_floor (const health_t *self)
 {
-    if (s_count_data_members (view) < VIEW_FLOOR_COPIES)
-        return S_NO_FLOOR "add members until three hold data";
+    const view_t *view = self->view;
+    finding_t advice = { .kind = FINDING_NO_FLOOR, .number = MAX (view->copies, VIEW_FLOOR_COPIES) };
+    if (s_count_data_members (view) < VIEW_FLOOR_COPIES) {
+        advice.sentence = FINDING_NO_FLOOR_START "add members until three hold data";
+        return advice;
+    }
+    for (uint32_t at = 0; at < self->alarms_count; at++)
+        if (self->alarms[at].kind == FINDING_NO_FLOOR)
+            return self->alarms[at];
     if (view->level < FEATURE_REPLICA_FLOOR)
-        return S_NO_FLOOR "run `zgrid set copies {number}` after `zgrid upgrade finish`";
-    if (view->copies < VIEW_FLOOR_COPIES || !view->floor_wanted)
-        return nullptr;
-    return view->floor_wanted < VIEW_FLOOR ? S_NO_FLOOR "run `zgrid set min_sync 2`"
-                                           : S_NO_FLOOR
-               "wait until every partition has three replicas in sync";
+        advice.sentence = FINDING_NO_FLOOR_START "run `zgrid set copies {number}` after `zgrid upgrade finish`";
+    else if (view->copies >= VIEW_FLOOR_COPIES && view->floor_wanted >= VIEW_FLOOR)
+        advice.sentence = FINDING_NO_FLOOR_START "wait until every partition has three replicas in sync";
+    else if (view->copies >= VIEW_FLOOR_COPIES && view->floor_wanted)
+        advice.sentence = FINDING_NO_FLOOR_START "run `zgrid set min_sync 2`";
+    return advice;
 }
 
 //  A new cluster of two data members is complete as it is. A floor above one shows that it once had more.
@@ -500,10 +507,10 @@ s_find_few_replicas (const health_t *self, const s_reporter_t *reporter)
                            .sentence = self->solitary && self->standalone ? S_STANDALONE : nullptr });
     if (view->floor)
         s_report (reporter, FINDING_AT_FLOOR, copies <= view->floor ? copies : 0, view->floor);
-    else if (view->members_count > 1)
-        reporter->report (reporter->arg, &(finding_t) { .kind = FINDING_NO_FLOOR,
-                                                        .number = MAX (view->copies, VIEW_FLOOR_COPIES),
-                                                        .sentence = s_advise_on_floor (view) });
+    else if (view->members_count > 1) {
+        const finding_t advice = s_advise_on_floor (self);
+        reporter->report (reporter->arg, &advice);
+    }
 }
 
 //  One partition stands for all.
@@ -573,7 +580,8 @@ health_find (const health_t *self, health_fn *report, void *arg)
     if (self->foreign && *self->foreign)
         report (arg, &(finding_t) { .kind = FINDING_FOREIGN, .map = self->foreign });
     for (uint32_t at = 0; at < self->alarms_count; at++)
-        if (!s_is_link_to_absent_member (view, &self->alarms[at]) && !s_is_repeated_hint (self->alarms, at))
+        if (self->alarms[at].kind != FINDING_NO_FLOOR && !s_is_link_to_absent_member (view, &self->alarms[at])
+            && !s_is_repeated_hint (self->alarms, at))
             report (arg, &self->alarms[at]);
     s_report (&reporter, FINDING_PAUSED, view->moves_paused, 0);
     s_find_pinned (view, &reporter);

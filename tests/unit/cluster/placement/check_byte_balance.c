@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "cluster/view/sizes.h"
+#include "monitoring/checkup/checkup.h"
 #include "protocol/status.h"
 #include "lib/grid.h"
 #include "lib/test.h"
@@ -200,6 +201,44 @@ TEST (moderate_differences_and_full_caches_move_nothing)
     s_run (15);
     ck_assert_uint_eq (s_learners, 0);
     ck_assert_uint_eq (s_finding (0, FINDING_CAPACITY), 0);
+}
+
+static void
+s_describe_floor (void *arg, const finding_t *finding)
+{
+    if (finding->kind == FINDING_NO_FLOOR)
+        finding_describe (finding, nullptr, arg);
+}
+
+static void
+s_expect_advice_on_floor (const char *words)
+{
+    cluster_t *cluster = s_grid.nodes[0].cluster;
+    buf_t text = BUF_INIT;
+    s_run (2);
+    uint64_t survey = cluster_survey (cluster, s_grid.now);
+    grid_run (&s_grid, 100);
+    checkup_t *checkup = checkup_new (cluster, grid_id (&s_grid, 0), survey, s_grid.now);
+    const health_t health = { .view = checkup->view,
+                              .alarms = checkup->findings,
+                              .alarms_count = checkup->count };
+    health_find (&health, s_describe_floor, &text);
+    buf_add (&text, "", 1);
+    const char *advice = strchr ((const char *) text.data, ';');
+    ck_assert_msg (advice && strstr (advice, words) && !strstr (advice, "min_sync is 1"), "%s", text.data);
+    buf_clear (&text);
+    checkup_destroy (&checkup);
+}
+
+TEST (a_third_replica_is_advised_only_if_it_fits)
+{
+    s_begin (3);
+    s_set_all (2 * S_MB, 2 * S_MB);
+    s_expect_advice_on_floor ("two, run `zgrid set copies 3`");
+    s_set_all (4 * S_MB, 4 * S_MB);
+    s_expect_advice_on_floor ("two, first raise memory.limit");
+    s_set_all (4 * S_MB, 0);
+    s_expect_advice_on_floor ("would evict entries");
 }
 
 TEST_LOOP (a_member_that_joins_a_tight_cluster_gets_its_share_but_not_the_masters_role, 0, 2)
