@@ -65,6 +65,9 @@ TEST (the_separator_and_the_rows_above_the_data_are_found)
         unsigned skipped;
     } cases[] = {
         { "Planet,Moons\nMars,2\n", TABLE_HEADER_YES, ',', 1 },
+        { "name,city\nann,Rome\nbob,Oslo\n\ncid,Bern\ndan,Riga\n", TABLE_HEADER_YES, ',', 1 },
+        { "Country,2024\nPeru,17\nChad,19\n", TABLE_HEADER_YES, ',', 1 },
+        { "2023,2024\nlow,high\nlow,low\n", TABLE_HEADER_YES, ',', 1 },
         { "Mars,2\nEarth,1\n", TABLE_HEADER_NO, ',', 0 },
         { "key,value\na,b\n", TABLE_HEADER_NO, ',', 0 },
         { "Sorte;Kosten\nApfel;1,5\nBirne;2,5\n", TABLE_HEADER_YES, ';', 1 },
@@ -106,6 +109,10 @@ TEST (an_ambiguous_layout_is_rejected_with_the_option_that_settles_it)
         { "Exported,2024-03-01\nkey,value\na,b\n", TABLE_HEADER_AUTO, "--key-column" },
         { "Exported,2024-03-01\nkey,value\na,b\n", TABLE_HEADER_YES, "--key-column" },
         { "Customers, January\n\nname,city\nann,Rome\n", TABLE_HEADER_YES, "--key-column" },
+        { "Report,2026-01-01\nname,city\nann,Rome\n", TABLE_HEADER_YES, "--key-column" },
+        { "Report\tSales\nid\tname\n1\tAnn\n2\tBob\n", TABLE_HEADER_YES, "--key-column" },
+        { "Report,Sales\nPage,1\n\nid,name\nA1,Ann\nA2,Bob\n", TABLE_HEADER_YES, "--key-column" },
+        { "Report,Sales\nname,city,note\nann,Rome,\n", TABLE_HEADER_YES, "--key-column" },
         { "name,\nann,1\nbob,2\n", TABLE_HEADER_YES, "--key-column" },
         { "a;1,5\nb;2,5\n", TABLE_HEADER_NO, "--separator" },
         { "A=1\nB=2\n", TABLE_HEADER_NO, "--separator" },

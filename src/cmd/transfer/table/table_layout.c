@@ -125,6 +125,54 @@ s_may_be_title (const s_sample_t *self, size_t row)
     return false;
 }
 
+static bool
+s_has_digit (bytes_t cell)
+{
+    for (size_t at = 0; at < cell.size; at++)
+        if (text_is_digit (cell.data[at]))
+            return true;
+    return false;
+}
+
+//  True if one of the columns has a number in every row below this one.
+static bool
+s_heads_numbers (const s_sample_t *self, size_t row)
+{
+    for (size_t column = 0; row + 2 < self->count && column < csv_width (&self->rows[row]); column++) {
+        size_t below = row + 1;
+        while (below < self->count && s_has_digit (csv_cell (&self->rows[below], column)))
+            below++;
+        if (below == self->count)
+            return true;
+    }
+    return false;
+}
+
+//  True if a later row fits the header's place better than this one, which --header yes would otherwise accept.
+//  A row of plain numbers is never doubted, because --key-column could not name it.
+static bool
+s_has_rival (const s_sample_t *self, size_t row, const table_options_t *options)
+{
+    const csv_row_t *first = &self->rows[row];
+    bool has_number = false, has_name = false;
+    for (size_t column = 0; column < csv_width (first); column++) {
+        bytes_t cell = text_trim (csv_cell (first, column));
+        has_number |= cell.size && text_is_digit (*cell.data);
+        for (size_t at = 0; at < cell.size; at++)
+            has_name |= !text_is_digit (cell.data[at]);
+    }
+    for (size_t below = row + 1; has_name && below + 1 < self->count && below <= row + S_PREAMBLE_ROWS; below++) {
+        const csv_row_t *rival = &self->rows[below];
+        bool is_wider = !options->tabs_in_values && csv_width (rival) > csv_width (first)
+                        && csv_count (rival) == csv_count (&self->rows[below + 1]);
+        if ((below == row + 1 || self->places[below].after_blank) && csv_width (rival) > 1
+            && csv_filled (rival) == csv_width (rival) && !s_has_digit (buf_bytes (&rival->text))
+            && (has_number || is_wider || s_heads_numbers (self, below)))
+            return true;
+    }
+    return false;
+}
+
 //  Returns a key without the number at its end, or nothing if it has no such number.
 static bytes_t
 s_numbered_prefix (const csv_row_t *row)
@@ -175,6 +223,9 @@ s_find_header (const s_sample_t *self, const table_options_t *options, size_t *r
                "to load it (if the header is further down, name one of its columns with --key-column)";
     if (is_padded)
         return "cannot tell whether the header is this row or the one above it; name one of the header's "
+               "columns with --key-column";
+    if (s_has_rival (self, *row, options))
+        return "cannot tell whether this row is the header or a title above it; name one of the header's "
                "columns with --key-column";
     return nullptr;
 }

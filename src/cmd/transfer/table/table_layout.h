@@ -1,5 +1,5 @@
 //  table_layout: finds the separator and the header in the beginning of a delimited file. It accepts only
-//  what the file's structure or the user's options establish, and never judges a cell by how it looks.
+//  what the file's structure or the user's options establish. How a cell looks can only be a reason to ask.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef TABLE_LAYOUT_H_INCLUDED
 #define TABLE_LAYOUT_H_INCLUDED
