@@ -10,9 +10,8 @@ import os
 import socket
 import subprocess
 import threading
-import time
 
-from cluster import BUILD, PATIENCE, check, main, zgp
+from cluster import BUILD, PATIENCE, check, main, wait, zgp
 from storage import Disk
 
 ROUTES = (lambda words: [words], lambda words: [b"MULTI", words, b"EXEC"],
@@ -21,7 +20,7 @@ ROUTES = (lambda words: [words], lambda words: [b"MULTI", words, b"EXEC"],
 
 class Server:
     def __init__(self, disk, peer, connection):
-        self.node, self.folder, self.peer = disk.node, disk.disk, peer
+        self.node, self.directory, self.peer = disk.node, disk.disk, peer
         self.connection, self.replies = connection, connection.makefile("rb")
 
     def tool(self, *words, text=None, code=0):
@@ -186,7 +185,7 @@ def loads_only_whole_resp_entries(server: Server) -> None:
 
 def fails_after_evictions(server):
     lines = "".join('{"key":"%d","value":"x"}\n' % number for number in range(5000))
-    backup = os.path.join(server.folder, "cache")
+    backup = os.path.join(server.directory, "cache")
     server.tool("--map", "cache", "load", "-", text=lines)
     server.tool("--map", "cache", "backup", backup, "--fast")
     server.tool("map", "set", "cache", "max_entries", "500", "policy", "lru", "--yes")
@@ -204,7 +203,7 @@ def names_what_it_omits(server):
     rows = [word for number in range(150) for word in ("row%d" % number, "value")]
     reply = server.peer.ask("OWN", "tables", b"table", rows, {"ex": 60, "reset": True, "instance": 1, "step": 1})
     check(reply.status == zgp.OK, "cannot own a table: %r" % (reply,))
-    for words in ["dump"], ["backup", os.path.join(server.folder, "backup"), "--fast"]:
+    for words in ["dump"], ["backup", os.path.join(server.directory, "backup"), "--fast"]:
         check("left out 1 kept" in server.tool("--map", "tables", *words).stderr, words[0] + " omits a table silently")
     check("--count 150" in server.tool("--map", "tables", "get", "table").stderr, "no advice")
     check(len(server.tool("--map", "tables", "get", "table", "--count", "150").stdout.splitlines()) == 150, "rows are missing")
@@ -213,14 +212,15 @@ def names_what_it_omits(server):
 def reads_without_using(server):
     server.tool("map", "set", "default", "idle", "1h")
     server.redis(b"SET text value", b"HSET hash field value", b"RPUSH list job")
-    time.sleep(1.5)
+    keys = b"text", b"hash", b"list"
+    wait("the keys are idle", lambda: all(server.peer.ask("IDLE", "default", key).value >= 1500 for key in keys), 60)
     server.tool("queue", "length", "list")
     server.tool("dump")
     server.tool("scan", "--values")
     server.tool("--map", "imported", "import", url_of(server, "/0"))
     server.redis(b"OBJECT ENCODING text", b"MEMORY USAGE text", b"MEMORY USAGE hash", b"CLIENT NO-TOUCH ON")
     server.redis(*[b"GET text", b"MGET text text", b"HGETALL hash"] * 20, b"CLIENT NO-TOUCH OFF")
-    for key in b"text", b"hash", b"list":
+    for key in keys:
         check(server.peer.ask("IDLE", "default", key).value >= 1000, "%r has been used" % key)
 
 
