@@ -105,6 +105,24 @@ def one_map(cluster, peer, directory, still, near):
     check(not os.path.exists(directory + "typo.unfinished"), "a refused backup leaves a directory")
 
 
+def full_cache(directory: str) -> None:
+    """The backup passes the check of its size, but does not fit with its hash tables. The tool's advice must work."""
+    backup, entries = os.path.join(directory, "cache"), os.path.join(directory, "cache.jsonl")
+    with open(entries, "w", encoding="ascii") as file:
+        file.writelines('{"key":"k%05d","value":"%0400d"}\n' % (number, 0) for number in range(5000))
+    with Cluster(copies=1, partitions=8) as source:
+        source.up(1)
+        tool(source, "load", entries)
+        tool(source, "backup", backup, "--fast")
+        used = wait("statistics", lambda: source.living[0].ask(10, "STATS"), 20).value["used_bytes"]
+    with Cluster(copies=1, partitions=8, sets={"memory.limit": used, "memory.policy": "lru"}) as cluster:
+        cluster.up(1)
+        said = tool(cluster, "restore", backup, wanted=6)
+        check("clients can use it" in said and "destroy the maps" in said and "evicted meanwhile" in said, said)
+        tool(cluster, "destroy", "--yes")
+        check("--merge" in tool(cluster, "--map", "default", "restore", backup, wanted=6), "no advice for one map")
+
+
 def smaller_targets(directory):
     """A backup that cannot fit is refused before it is copied, and a cache can be allowed to keep what fits."""
     for sets, text in (({"limits.value_max": 1000}, "limits.value_max is 1000"),
@@ -310,15 +328,15 @@ def shows_progress(folder):
         check(re.search(rb"\[[#.]+\] +\d+%  backed up \d+ entries", seen), "backup shows %r" % seen)
 
 
-def locks_come_last(folder):
+def locks_come_last(directory):
     """No lease runs while entries are stored: here the last of them find no room."""
     with Cluster(copies=1, profile="lan", partitions=8, sets={"memory.entries": STILL}) as cluster:
         cluster.up(1)
-        refused = tool(cluster, "restore", folder, wanted=5)
+        refused = tool(cluster, "restore", directory, wanted=5)
         check("memory.entries" in refused and "Nothing was restored" in refused, refused)
         #  With a map that evicts, the tool cannot know in advance that nothing will make room
         cluster.admin("map", "cache", "policy", "lru")
-        refused = tool(cluster, "restore", folder, "--allow-eviction", wanted=5)
+        refused = tool(cluster, "restore", directory, "--allow-eviction", wanted=5)
         check("clients are still locked out; raise the limit" in refused, refused)
         stats = wait("statistics", lambda: cluster.living[0].ask(10, "STATS"), 20).value
         check(stats["entries"] > STILL / 2 and stats["locks"] == 0, "%(locks)d locks beside %(entries)d entries" % stats)
@@ -385,6 +403,7 @@ def scenario():
             shows_progress(folder)
         locks_come_last(folder)
         smaller_targets(folder)
+        full_cache(place)
         interrupted(folder)
         bad_folders(folder)
         earlier_formats()

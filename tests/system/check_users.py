@@ -241,6 +241,22 @@ def check_backups(endpoint, folder):
     check("may not administer" in said, said)
 
 
+def check_evictions(endpoint: str, directory: str) -> None:
+    """A user without `monitor` has no statistics, so the tool has to look for the keys."""
+    def load(user: str, prefix: str, count: int, *flags: str, code: int = 0) -> str:
+        lines = "".join('{"key":"%s%d","value":"x","ttl_ms":3600000}\n' % (prefix, number) for number in range(count))
+        return run(user, "load", "-", *flags, said=lines, code=code)
+
+    def run(user: str, *words: str, **options) -> str:
+        return tool("-s", endpoint, "--key", os.path.join(directory, user + ".key"), "--map", "other", *words, **options)
+
+    load("reader", "first", 100)
+    run("admin", "map", "set", "other", "max_entries", "2000", "policy", "lru", "--yes")
+    check("were evicted" in load("reader", "second", 5000, code=6), "no explanation")
+    load("reader", "third", 5000, "--allow-eviction")
+    run("admin", "destroy", "--yes")
+
+
 def main():
     with tempfile.TemporaryDirectory() as folder:
         keys, admin, key = (os.path.join(folder, name) for name in ("keys", "admin.key", "app.key"))
@@ -263,6 +279,7 @@ def main():
             said = tool("-s", words["client"], "--key", key, "whoami")
             check(said == "app on n1, permissions: read,write:default\n", said)
             check_backups(words["client"], folder)
+            check_evictions(words["client"], folder)
             check_pool(port)
             app = check_redis(port, secret)
             check_commands(port, secrets)

@@ -578,6 +578,18 @@ restore_count_evictions (tool_t *tool, restore_plan_t *plan)
     plan->evictions.count = plan->evictions.is_known ? s_left (capacity.evicted, plan->evictions.before) : 0;
 }
 
+#define S_USABLE                                                                                             \
+    "the rest is restored and clients can use it. A full cache loses some entries even with its original "   \
+    "limits, and --allow-eviction makes that a success. If you need every entry, raise the memory limits, "
+
+//  The same command would be refused now, because its target is no longer empty.
+static const char *
+s_eviction_advice (const tool_t *tool)
+{
+    return tool->map_explicit ? S_USABLE "and rerun this command with --merge"
+                              : S_USABLE "destroy the maps that `zgrid map list` shows, and rerun this command";
+}
+
 int
 restore_sum_up (const tool_t *tool, const restore_plan_t *plan, uint64_t entries, uint64_t kept,
                 double seconds)
@@ -586,7 +598,7 @@ restore_sum_up (const tool_t *tool, const restore_plan_t *plan, uint64_t entries
                           ? json_pack ("{s:I, s:f}", "entries", (json_int_t) entries, "seconds", seconds)
                           : NULL;
     archive_warn_about_transactions (plan->manifest, summary);
-    int code = evictions_report (&plan->evictions, tool, plan->allows_eviction) && !plan->omits_hidden
+    int code = evictions_report (&plan->evictions, tool, plan->allows_eviction, s_eviction_advice (tool)) && !plan->omits_hidden
                    ? EXIT_DONE
                    : EXIT_PARTLY;
     if (tool->json) {
@@ -600,6 +612,8 @@ restore_sum_up (const tool_t *tool, const restore_plan_t *plan, uint64_t entries
     }
     terminal_printf (stderr, "zgrid: restored %" PRIu64 " entries%s%s in %.2f s", entries,
                      tool->map_explicit ? " of map " : "", tool->map_explicit ? tool->map : "", seconds);
+    if (plan->evictions.count)
+        fprintf (stderr, "; %" PRIu64 " entries were evicted meanwhile", plan->evictions.count);
     if (kept)
         fprintf (stderr, "; %" PRIu64 " keys already existed and were not changed", kept);
     fputc ('\n', stderr);

@@ -3,9 +3,8 @@
 #ifndef ZGRID_EVICTIONS_H_INCLUDED
 #define ZGRID_EVICTIONS_H_INCLUDED
 
+#include "cmd/transfer/copy/copy_batch.h"
 #include "cmd/zgrid/command_line/tool.h"
-
-#define EVICTIONS_ADVICE "raise the memory limits and run the command again, or add --allow-eviction"
 
 typedef struct {
     bool are_possible; // False too if the user may not read the settings
@@ -20,13 +19,14 @@ evictions_begin (const tool_t *tool);
 void
 evictions_end (evictions_t *self, const tool_t *tool);
 
-//  Without statistics, entries count as evicted if the map has fewer than `stored`. Call it after
-//  evictions_end.
+//  Without statistics, this looks up the `stored` keys, and counts those that are gone before their expiry
+//  time. Call it after evictions_end.
 void
-evictions_estimate (evictions_t *self, const tool_t *tool, uint64_t stored);
+evictions_find_missing (evictions_t *self, const tool_t *tool, copy_batch_t *stored);
 
 //  Reports the outcome. Returns false if entries may have been evicted, unless that is allowed.
+//  `advice` says how to get them back.
 [[nodiscard]] bool
-evictions_report (const evictions_t *self, const tool_t *tool, bool are_allowed);
+evictions_report (const evictions_t *self, const tool_t *tool, bool are_allowed, const char *advice);
 
 #endif

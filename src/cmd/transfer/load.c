@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdlib.h>
-#include <sys/param.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -25,7 +24,7 @@
 #define SHOWN_MAX 20              // Most errors that are printed one by one
 #define SAMPLE_BYTES (256u << 10) // The format and the layout are detected in this much text
 #define PART_BYTES (1u << 20)     // A larger collection in a RESP dump is stored in parts
-#define TRACKED_KEYS (1u << 20)   // Duplicates are detected among this many keys of a table
+#define BLOCK_KEYS 4096           // The hashes of this many keys are allocated together
 
 static struct {
     const char *key_column, *value_column, *header, *separator, *encoding;
@@ -35,6 +34,11 @@ static struct {
 
 //  In the order of --format
 typedef enum { FORMAT_AUTO, FORMAT_CSV, FORMAT_JSONL, FORMAT_TSV, FORMAT_RESP } format_t;
+
+typedef struct key_block {
+    struct key_block *previous;
+    hash_link_t links[BLOCK_KEYS];
+} key_block_t;
 
 typedef struct {
     const tool_t *tool;
@@ -47,9 +51,10 @@ typedef struct {
     uint64_t line;                    // The line on which the current entry starts
     bool noted_padding, noted_header; // These notes are printed only once
     hash_table_t key_hashes;          // Of the keys seen so far
-    hash_link_t *key_links;           // The items of that table, with room for TRACKED_KEYS
+    key_block_t *key_blocks;          // The items of that table
     uint64_t duplicates, first_duplicate;
-    uint64_t lasting; // The loaded entries that have no TTL
+    evictions_t evictions;
+    copy_batch_t stored; // The loaded keys, if only they can show evictions
     int first_status; // Of the first refused record
     bool stopped;     // No server answers: stop
     progress_t progress;
@@ -100,7 +105,12 @@ s_on_outcome (void *arg, const copy_entry_t *entry, const target_outcome_t *outc
         self->loaded++;
     else
         s_refuse (self, entry->line, outcome->status, outcome->detail);
-    self->lasting += outcome->status == ZGRID_OK && !entry->expires_at;
+    //  A queue is never evicted, but its workers may empty it at once.
+    if (outcome->status == ZGRID_OK && self->evictions.lacks_statistics && !s_options.allow_eviction
+        && !entry->is_queue
+        && !copy_batch_add (&self->stored,
+                            &(copy_entry_t) { .key = entry->key, .expires_at = entry->expires_at }))
+        s_refuse (self, entry->line, ZGRID_NOMEM, "out of memory while checking for evictions");
     self->outcomes++;
     self->unanswered += tool_exit_code (outcome->status) == EXIT_UNREACHABLE;
     return true;
@@ -257,16 +267,25 @@ s_accept (load_t *self, input_entry_t *entry, const char *error)
 static void
 s_track_key (load_t *self, bytes_t key)
 {
-    if (!self->key_links)
-        self->key_links = malloc (TRACKED_KEYS * sizeof *self->key_links);
-    if (!self->key_links || self->key_hashes.count == TRACKED_KEYS || !hash_table_reserve (&self->key_hashes))
+    uint64_t hash = hash_sum (0, &key, 1);
+    if (hash_table_find (&self->key_hashes, hash)) {
+        if (self->duplicates++ == 0)
+            self->first_duplicate = self->line;
         return;
-    hash_link_t *link = &self->key_links[self->key_hashes.count];
-    link->hash = hash_sum (0, &key, 1);
-    if (!hash_table_find (&self->key_hashes, link->hash))
-        hash_table_add (&self->key_hashes, link);
-    else if (self->duplicates++ == 0)
-        self->first_duplicate = self->line;
+    }
+    uint32_t place = self->key_hashes.count % BLOCK_KEYS;
+    key_block_t *block = !hash_table_reserve (&self->key_hashes) ? nullptr
+                         : place                                 ? self->key_blocks
+                                                                 : malloc (sizeof *block);
+    if (!block) {
+        s_refuse (self, self->line, ZGRID_NOMEM, "out of memory while checking for duplicate keys");
+        return;
+    }
+    if (place == 0)
+        block->previous = self->key_blocks;
+    self->key_blocks = block;
+    block->links[place].hash = hash;
+    hash_table_add (&self->key_hashes, &block->links[place]);
 }
 
 static void
@@ -663,7 +682,7 @@ s_load (load_t *self)
     progress_begin (&self->progress, "loaded", known ? (uint64_t) info.st_size : 0, self->tool->json);
     if (!s_examine (self))
         return EXIT_USAGE;
-    evictions_t evictions = evictions_begin (self->tool);
+    self->evictions = evictions_begin (self->tool);
     if (self->format == FORMAT_CSV)
         s_load_rows (self);
     else if (self->format == FORMAT_RESP)
@@ -691,10 +710,13 @@ s_load (load_t *self)
         tool_complain (self->tool, "%s: stopped after line %" PRIu64 " because no server is responding",
                        self->file, self->lines.number);
     else {
-        evictions_end (&evictions, self->tool);
-        evictions_estimate (&evictions, self->tool, self->lasting - MIN (self->lasting, self->duplicates));
+        evictions_end (&self->evictions, self->tool);
+        evictions_find_missing (&self->evictions, self->tool, &self->stored);
     }
-    bool has_all = self->stopped || evictions_report (&evictions, self->tool, s_options.allow_eviction);
+    bool has_all = self->stopped
+                   || evictions_report (&self->evictions, self->tool, s_options.allow_eviction,
+                                        "raise the memory limits and run the command again, or add "
+                                        "--allow-eviction");
     return s_sum_up (self, broken || !has_all || (self->duplicates && !s_options.allow_duplicates));
 }
 
@@ -781,7 +803,9 @@ COMMAND (
     lines_clear (&self->lines);
     input_table_clear (&self->table);
     hash_table_clear (&self->key_hashes, NULL);
-    free (self->key_links);
+    for (key_block_t *block; (block = self->key_blocks); free (block))
+        self->key_blocks = block->previous;
+    copy_batch_clear (&self->stored);
     free (self);
     return code;
 }
