@@ -587,7 +587,8 @@ static const char *
 s_eviction_advice (const tool_t *tool)
 {
     return tool->map_explicit ? S_USABLE "and rerun this command with --merge"
-                              : S_USABLE "destroy the maps that `zgrid map list` shows, and rerun this command";
+                              : S_USABLE
+               "destroy the maps that `zgrid map list` shows, and rerun this command";
 }
 
 int
@@ -598,7 +599,8 @@ restore_sum_up (const tool_t *tool, const restore_plan_t *plan, uint64_t entries
                           ? json_pack ("{s:I, s:f}", "entries", (json_int_t) entries, "seconds", seconds)
                           : NULL;
     archive_warn_about_transactions (plan->manifest, summary);
-    int code = evictions_report (&plan->evictions, tool, plan->allows_eviction, s_eviction_advice (tool)) && !plan->omits_hidden
+    int code = evictions_report (&plan->evictions, tool, plan->allows_eviction, s_eviction_advice (tool))
+                       && !plan->omits_hidden
                    ? EXIT_DONE
                    : EXIT_PARTLY;
     if (tool->json) {

@@ -12,7 +12,8 @@
 #include "cmd/zgrid/queries/member_link.h"
 #include "host/clocks.h"
 
-static constexpr uint64_t S_CLOCK_SLACK_MS = 1000; // By the server's clock, an entry can expire this much sooner
+static constexpr uint64_t S_CLOCK_SLACK_MS =
+    1000; // By the server's clock, an entry can expire this much sooner
 
 //  A request that is denied would appear in the audit log.
 static bool
@@ -60,8 +61,8 @@ evictions_end (evictions_t *self, const tool_t *tool)
 
 //  Returns false if a key could not be looked up.
 static bool
-s_count_missing (evictions_t *self, const tool_t *tool, zgrid_pipeline_t *pipeline, const copy_batch_t *stored,
-                 uint32_t first)
+s_count_missing (evictions_t *self, const tool_t *tool, zgrid_pipeline_t *pipeline,
+                 const copy_batch_t *stored, uint32_t first)
 {
     uint32_t count = MIN (stored->count - first, COPY_BATCH_ENTRIES);
     zgrid_pipeline_reset (pipeline);

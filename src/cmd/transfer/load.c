@@ -55,8 +55,8 @@ typedef struct {
     uint64_t duplicates, first_duplicate;
     evictions_t evictions;
     copy_batch_t stored; // The loaded keys, if only they can show evictions
-    int first_status; // Of the first refused record
-    bool stopped;     // No server answers: stop
+    int first_status;    // Of the first refused record
+    bool stopped;        // No server answers: stop
     progress_t progress;
     uint64_t outcomes, unanswered; // Since the last look at them
     copy_target_t target;          // Its limits are read for the first collection

@@ -320,7 +320,8 @@ source_rdb_new (const char *path, copy_error_t *error)
     bool good = source_aof_find_parts (path, &parts, error);
     self->is_aof = parts.size > 0;
     int file = open (path, O_RDONLY | O_CLOEXEC | O_NONBLOCK); // Opening a FIFO would wait for a writer
-    good = good && (self->is_aof || (s_check_file (self, path, file) && source_aof_check_none_newer (path, error)))
+    good = good
+           && (self->is_aof || (s_check_file (self, path, file) && source_aof_check_none_newer (path, error)))
            && s_make_directory (self)
            && (self->is_aof ? s_copy_parts (self, &parts) : s_copy_file (self, file))
            && s_start_server (self);

@@ -161,7 +161,8 @@ s_has_rival (const s_sample_t *self, size_t row, const table_options_t *options)
         for (size_t at = 0; at < cell.size; at++)
             has_name |= !text_is_digit (cell.data[at]);
     }
-    for (size_t below = row + 1; has_name && below + 1 < self->count && below <= row + S_PREAMBLE_ROWS; below++) {
+    for (size_t below = row + 1; has_name && below + 1 < self->count && below <= row + S_PREAMBLE_ROWS;
+         below++) {
         const csv_row_t *rival = &self->rows[below];
         bool is_wider = !options->tabs_in_values && csv_width (rival) > csv_width (first)
                         && csv_count (rival) == csv_count (&self->rows[below + 1]);

@@ -482,7 +482,8 @@ s_advise_on_floor (const health_t *self)
         if (self->alarms[at].kind == FINDING_NO_FLOOR)
             return self->alarms[at];
     if (view->level < FEATURE_REPLICA_FLOOR)
-        advice.sentence = FINDING_NO_FLOOR_START "run `zgrid set copies {number}` after `zgrid upgrade finish`";
+        advice.sentence = FINDING_NO_FLOOR_START
+            "run `zgrid set copies {number}` after `zgrid upgrade finish`";
     else if (view->copies >= VIEW_FLOOR_COPIES && view->floor_wanted >= VIEW_FLOOR)
         advice.sentence = FINDING_NO_FLOOR_START "wait until every partition has three replicas in sync";
     else if (view->copies >= VIEW_FLOOR_COPIES && view->floor_wanted)
