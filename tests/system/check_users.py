@@ -245,16 +245,16 @@ def check_evictions(endpoint: str, directory: str) -> None:
     """A user without `monitor` has no statistics, so the tool has to look for the keys."""
     def load(user: str, prefix: str, count: int, *flags: str, code: int = 0) -> str:
         lines = "".join('{"key":"%s%d","value":"x","ttl_ms":3600000}\n' % (prefix, number) for number in range(count))
-        return run(user, "load", "-", *flags, said=lines, code=code)
+        return run(user, "--map", "other", "load", "-", *flags, said=lines, code=code)
 
     def run(user: str, *words: str, **options) -> str:
-        return tool("-s", endpoint, "--key", os.path.join(directory, user + ".key"), "--map", "other", *words, **options)
+        return tool("-s", endpoint, "--key", os.path.join(directory, user + ".key"), *words, **options)
 
     load("reader", "first", 100)
     run("admin", "map", "set", "other", "max_entries", "2000", "policy", "lru", "--yes")
     check("were evicted" in load("reader", "second", 5000, code=6), "no explanation")
     load("reader", "third", 5000, "--allow-eviction")
-    run("admin", "destroy", "--yes")
+    run("admin", "--map", "other", "destroy", "--yes")
 
 
 def main():
