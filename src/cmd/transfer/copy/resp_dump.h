@@ -8,7 +8,7 @@
 //  Initialize with zeros. The caller takes the commands from `out`, and frees it.
 typedef struct {
     buf_t out;
-    //  The next string only looks like an old hash. MSET tells that to `zgrid load`, and Redis takes it as SET
+    //  The next string only looks like an old hash. It is written with MSET, which tells that to `zgrid load`
     bool is_marked;
     //  The stream that is being written
     bool stream_exists;

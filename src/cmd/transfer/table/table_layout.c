@@ -148,7 +148,7 @@ s_heads_numbers (const s_sample_t *self, size_t row)
     return false;
 }
 
-//  True if a later row fits the header's place better than this one, which --header yes would otherwise accept.
+//  True if a later row could be the header instead of this one, which --header yes would otherwise accept.
 //  A row of plain numbers is never doubted, because --key-column could not name it.
 static bool
 s_has_rival (const s_sample_t *self, size_t row, const table_options_t *options)

@@ -10,9 +10,9 @@
 #define FINDING_NO_FLOOR_START                                                                               \
     "min_sync is 1, so an acknowledged write may be on only one member; to require two, "
 
-//  Reports FINDING_MEMORY_MISSING, FINDING_CAPACITY and FINDING_CAPACITY_UNKNOWN. If the replicas that a floor
-//  of two needs may not fit, it also reports FINDING_NO_FLOOR, whose advice health_find uses instead of its own.
-//  The loads must be those of the view, and are changed.
+//  Reports FINDING_MEMORY_MISSING, FINDING_CAPACITY and FINDING_CAPACITY_UNKNOWN. If three replicas may not
+//  fit, it also reports FINDING_NO_FLOOR, whose advice health_find uses instead of its own. The loads must be
+//  those of the view, and are changed.
 void
 capacity_find (loads_t *loads, health_fn *report, void *arg);
 
