@@ -10,9 +10,8 @@ import os
 import socket
 import subprocess
 import threading
-import time
 
-from cluster import BUILD, PATIENCE, check, main, zgp
+from cluster import BUILD, PATIENCE, check, main, wait, zgp
 from storage import Disk
 
 ROUTES = (lambda words: [words], lambda words: [b"MULTI", words, b"EXEC"],
@@ -21,7 +20,7 @@ ROUTES = (lambda words: [words], lambda words: [b"MULTI", words, b"EXEC"],
 
 class Server:
     def __init__(self, disk, peer, connection):
-        self.node, self.folder, self.peer = disk.node, disk.disk, peer
+        self.node, self.directory, self.peer = disk.node, disk.disk, peer
         self.connection, self.replies = connection, connection.makefile("rb")
 
     def tool(self, *words, text=None, code=0):
@@ -163,9 +162,30 @@ def copies_busy_queues(server):
         worker.join()
 
 
+def loads_only_whole_resp_entries(server: Server) -> None:
+    def load(*lines: str, cut: int = 0, code: int = 0) -> dict[str, object]:
+        text = "".join("*%d\r\n" % len(line.split()) + "".join("$%d\r\n%s\r\n" % (len(word), word) for word in line.split())
+                       for line in lines)
+        server.tool("--map", "resp", "load", "-", text=text[:len(text) - cut], code=code)
+        found = {}
+        for line in map(json.loads, server.tool("--map", "resp", "dump").stdout.splitlines()):
+            found[line["key"]] = line["value"] if "value" in line else found.get(line["key"], 0) + len(line["elements"])
+        server.peer.ask("DESTROY", "resp")
+        return found
+
+    large = ["DEL list"] + ["RPUSH list " + " ".join(["x" * 1000] * 600)] * 5
+    check(load(*large, "SET a 1") == {"list": 3000, "a": "1"}, "a collection in several parts")
+    check(load(*large, "DEL list", "SET a 1") == {"a": "1"} and not load(*large, "DEL list"), "a withdrawn collection")
+    check(load(*large, "DEL list", "RPUSH list x") == {"list": 1}, "a collection that starts over")
+    check(load("SET a 1", *large, cut=9, code=6) == {"a": "1"}, "a truncated collection")
+    check(not load("SET a 1", "PEXPIREAT a 99999999999999", cut=9, code=6), "a string without its TTL")
+    for foreign in "INCR b", "RPUSH b x", "DEL b", "SET b 1 EX 5":
+        check(load("SET a 1", foreign, code=6) == {"a": "1"}, foreign)
+
+
 def fails_after_evictions(server):
     lines = "".join('{"key":"%d","value":"x"}\n' % number for number in range(5000))
-    backup = os.path.join(server.folder, "cache")
+    backup = os.path.join(server.directory, "cache")
     server.tool("--map", "cache", "load", "-", text=lines)
     server.tool("--map", "cache", "backup", backup, "--fast")
     server.tool("map", "set", "cache", "max_entries", "500", "policy", "lru", "--yes")
@@ -183,7 +203,7 @@ def names_what_it_omits(server):
     rows = [word for number in range(150) for word in ("row%d" % number, "value")]
     reply = server.peer.ask("OWN", "tables", b"table", rows, {"ex": 60, "reset": True, "instance": 1, "step": 1})
     check(reply.status == zgp.OK, "cannot own a table: %r" % (reply,))
-    for words in ["dump"], ["backup", os.path.join(server.folder, "backup"), "--fast"]:
+    for words in ["dump"], ["backup", os.path.join(server.directory, "backup"), "--fast"]:
         check("left out 1 kept" in server.tool("--map", "tables", *words).stderr, words[0] + " omits a table silently")
     check("--count 150" in server.tool("--map", "tables", "get", "table").stderr, "no advice")
     check(len(server.tool("--map", "tables", "get", "table", "--count", "150").stdout.splitlines()) == 150, "rows are missing")
@@ -192,14 +212,15 @@ def names_what_it_omits(server):
 def reads_without_using(server):
     server.tool("map", "set", "default", "idle", "1h")
     server.redis(b"SET text value", b"HSET hash field value", b"RPUSH list job")
-    time.sleep(1.5)
+    keys = b"text", b"hash", b"list"
+    wait("the keys are idle", lambda: all(server.peer.ask("IDLE", "default", key).value >= 1500 for key in keys), 60)
     server.tool("queue", "length", "list")
     server.tool("dump")
     server.tool("scan", "--values")
     server.tool("--map", "imported", "import", url_of(server, "/0"))
     server.redis(b"OBJECT ENCODING text", b"MEMORY USAGE text", b"MEMORY USAGE hash", b"CLIENT NO-TOUCH ON")
     server.redis(*[b"GET text", b"MGET text text", b"HGETALL hash"] * 20, b"CLIENT NO-TOUCH OFF")
-    for key in b"text", b"hash", b"list":
+    for key in keys:
         check(server.peer.ask("IDLE", "default", key).value >= 1000, "%r has been used" % key)
 
 
@@ -310,9 +331,9 @@ def scenario():
         with zgp.Peer(disk.context, disk.node.endpoint, 20 * PATIENCE) as peer, \
                 socket.create_connection((disk.node.host, disk.node.client_port), 20 * PATIENCE) as connection:
             server = Server(disk, peer, connection)
-            for test in (dumps_all_jobs, copies_leases_of_all_kinds, copies_busy_queues, fails_after_evictions,
-                         names_what_it_omits, reads_without_using, follows_redis_commands, overwrites_jobs_only_if_asked,
-                         follows_long_scripts, follows_refilled_queues):
+            for test in (dumps_all_jobs, copies_leases_of_all_kinds, copies_busy_queues, loads_only_whole_resp_entries,
+                         fails_after_evictions, names_what_it_omits, reads_without_using, follows_redis_commands,
+                         overwrites_jobs_only_if_asked, follows_long_scripts, follows_refilled_queues):
                 test(server)
 
 

@@ -325,7 +325,7 @@ call_admit (op_context_t *call)
     if (call->options.given & OPT_after && !s_follows_predecessor (call))
         return false;
     if (!op_info (call->request->op)->writes && min_sync_lacks_floor (call))
-        return call_refuse_min_sync (call, call->request->map);
+        return call_refuse_with (call, ZGRID_UNAVAILABLE, REFUSAL_MIN_SYNC, "too few replicas are in sync");
     if (!op_info (call->request->op)->writes)
         return !(call->options.given & OPT_fence) || s_has_min_sync (call);
     if (!s_has_min_sync (call))
