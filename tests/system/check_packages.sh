@@ -105,11 +105,11 @@ sys.exit(subprocess.call(["sh", sys.argv[2], "purge"], stdin=keyboard))' \
 }
 script postrm purge
 is "an unused installation leaves nothing" "" "$(files)"
-for file in etc/zgrid/zgrid.conf etc/zgrid/keys/cluster.key var/lib/zgrid/log-1 var/lib/zgrid-state/joined \
+for file in etc/zgrid/zgrid.conf etc/zgrid/keys/cluster.key var/lib/zgrid/register.0 var/lib/zgrid-state/joined \
     var/log/zgrid/zgrid.log; do
     install -D /dev/null "$root/$file"
 done
-kept="etc/zgrid/keys/cluster.key var/lib/zgrid-state/joined var/lib/zgrid/log-1"
+kept="etc/zgrid/keys/cluster.key var/lib/zgrid-state/joined var/lib/zgrid/register.0"
 script postrm purge
 is "without a terminal" "$kept" "$(files)"
 for answer in "" no; do
@@ -119,7 +119,7 @@ done
 purge y
 is "after a yes" "" "$(files)"
 marker=var/lib/zgrid-state/joined
-for file in etc/zgrid/standalone/admin.key etc/zgrid/standalone/.created $marker; do
+for file in etc/zgrid/standalone/admin.key etc/zgrid/standalone/.created var/lib/zgrid/log-1 $marker; do
     install -D /dev/null "$root/$file"
 done
 purge y
