@@ -254,8 +254,7 @@ s_find_implausible (node_reload_t *self, settings_t *fresh, buf_t *text)
     return is_complete && !text->failed;
 }
 
-//  A member's evictions delete entries from every replica, so one typo would cost the whole cluster its data.
-//  A standalone node leaves its warning in `why`.
+//  One missing unit could otherwise evict all entries, from every replica.
 static int
 s_check_plausible (const zgrid_node_t *node, settings_t *fresh, buf_t *why)
 {
@@ -263,9 +262,9 @@ s_check_plausible (const zgrid_node_t *node, settings_t *fresh, buf_t *why)
         buf_reset (why);
         return ZGRID_NOMEM;
     }
-    if (why->size == 0 || !*node_text (node, SETTING_node_peer))
+    if (why->size == 0)
         return ZGRID_OK;
-    buf_add_text (why, ". If this is intended, restart the member");
+    buf_add_text (why, ". If this is intended, restart the node");
     return ZGRID_MALFORMED;
 }
 
@@ -348,8 +347,7 @@ s_reason (const buf_t *why)
     return why->failed || why->size <= 1 ? "out of memory" : (const char *) why->data;
 }
 
-//  After a failure, s_reason (why) explains it, and the outcomes are meaningless. After a success, `why`
-//  may hold a warning.
+//  After a failure, s_reason (why) explains it, and the outcomes are meaningless.
 static int
 s_reload (zgrid_node_t *node, s_outcome_t *outcomes, buf_t *why)
 {
@@ -361,9 +359,6 @@ s_reload (zgrid_node_t *node, s_outcome_t *outcomes, buf_t *why)
     if (status != ZGRID_OK)
         log_line (node->log, LEVEL_ERROR,
                   "cannot reload the configuration file; keeping the current settings", "reason",
-                  s_reason (why), NULL);
-    else if (why->size > 1)
-        log_line (node->log, LEVEL_WARNING, "the configuration file has an implausible value", "reason",
                   s_reason (why), NULL);
     return status;
 }
@@ -422,7 +417,7 @@ s_run_task (void *arg)
         count += outcomes[id] != S_UNCHANGED;
     wire_add_named_uint (out, "keys", *node_text (node, SETTING_node_keys) != 0);
     wire_add_named_text (out, "error", good ? "" : s_reason (&why));
-    wire_add_named_text (out, "warning", good && why.size > 1 ? s_reason (&why) : "");
+    wire_add_named_text (out, "warning", "");
     wire_add_text (out, "settings");
     wire_add_map (out, count);
     for (setting_t id = 0; good && id <= S_MAPS; id++)

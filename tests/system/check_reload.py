@@ -87,14 +87,13 @@ def limits(server):
     server.reload("memory\n    limit = 2MiB\n    policy = s3fifo\n")
     wait("entries are evicted", lambda: server.metric("zgrid_used_bytes") <= 2 << 20, 30)
     check(server.metric("zgrid_entries") > 100 and server.fits("c", 3), "the new policy makes room")
-    server.reload("memory\n    process = 1MiB\n")
+    server.reload("memory\n    process = 8MiB\n")
     wait("memory.process is enforced", lambda: "memory.process exceeded" in server.log(), 30)
-    check("memory.process is only 1048576 bytes" in server.log(), "the log warns of an implausible value")
     answers_large_requests(server)
     server.write("memory\n    limit = 512\n")
     done = server.tool("reload")
-    check(done.returncode == 0 and "memory.limit is only 512 bytes" in done.stderr and server.maxmemory() == 512,
-          "a standalone node warns, and applies it: " + done.stderr)
+    check(done.returncode == 1 and "memory.limit is only 512 bytes" in done.stderr and server.maxmemory() != 512,
+          "a limit without a unit is not applied: " + done.stderr)
     server.reload("")
     check(server.fits("d", 3), "memory.process is gone")
 

@@ -295,6 +295,21 @@ s_check_cluster (const settings_t *self, buf_t *why)
     return result;
 }
 
+//  A cluster moves the replicas of such a member away, but a standalone node would evict all that it has stored.
+static int
+s_check_memory_unit (const settings_t *self, buf_t *why)
+{
+    static constexpr uint64_t least = 64 << 10;
+    uint64_t limit = settings_uint (self, SETTING_memory_limit);
+    bool evicts_stored = !*settings_text (self, SETTING_node_peer) && *settings_text (self, SETTING_storage_path)
+                         && strcmp (settings_text (self, SETTING_memory_policy), "none") != 0;
+    if (!evicts_stored || limit == 0 || limit >= least)
+        return ZGRID_OK;
+    text_printf (why, "%smemory.limit: %" PRIu64 " bytes would evict every entry; add a suffix such as MiB",
+                 why && why->size ? "\n" : "", limit);
+    return ZGRID_MALFORMED;
+}
+
 int
 settings_check (const settings_t *self, buf_t *why)
 {
@@ -312,6 +327,8 @@ settings_check (const settings_t *self, buf_t *why)
     if (s_check_addresses (self, why))
         result = ZGRID_MALFORMED;
     if (s_check_cluster (self, why))
+        result = ZGRID_MALFORMED;
+    if (s_check_memory_unit (self, why))
         result = ZGRID_MALFORMED;
     if (settings_check_removed (self, why))
         result = ZGRID_MALFORMED;
