@@ -26,6 +26,8 @@
 #define LOCK_MS 30000
 #define MARK_ATTEMPTS 100 // A running mirror keeps changing the cursors
 
+static constexpr unsigned LIST_ATTEMPTS = 50;
+
 typedef enum { MARK_VERIFIED, MARK_PROMOTED, MARK_INCOMPLETE } s_mark_t;
 
 static const char *const s_marks[] = {
@@ -230,8 +232,6 @@ s_add_mark (mirror_transaction_t *transaction, copy_target_t *target, const char
             const zgrid_entry_t *saved, mirror_demand_t demand, s_mark_t *kind)
 {
     bool exists = saved->status == ZGRID_OK;
-    if (!exists && saved->status != ZGRID_NOTFOUND)
-        return target_fail (target, saved->status, MIRROR_STATE_MAP, saved->error);
     bytes_t text = exists ? bytes_of (saved->value.data, saved->value.size) : bytes_str ("");
     if (exists && mirror_is_finished_mark (saved->value)) {
         *kind = bytes_is (text, s_marks[MARK_INCOMPLETE]) ? MARK_INCOMPLETE
@@ -258,30 +258,6 @@ s_add_mark (mirror_transaction_t *transaction, copy_target_t *target, const char
     transaction->records.failed |= mark.failed;
     buf_clear (&mark);
     return true;
-}
-
-//  Replaces all cursors by marks at once. Otherwise a mirror could write a transaction to only the later
-//  maps.
-static bool
-s_mark (copy_target_t *target, const char *const *maps, size_t count, mirror_demand_t demand, s_mark_t *kinds)
-{
-    int status = ZGRID_MISMATCH;
-    bool good = true;
-    for (unsigned attempt = 0; good && status == ZGRID_MISMATCH && attempt < MARK_ATTEMPTS; attempt++) {
-        mirror_transaction_t transaction = { .record_count = 0 };
-        zgrid_pipeline_reset (target->pipeline);
-        for (size_t at = 0; good && at < count; at++)
-            good = zgrid_pipeline_get (target->pipeline, MIRROR_STATE_MAP, zgrid_str (maps[at]), nullptr) >= 0
-                   || copy_out_of_memory (target->error);
-        target_execute (target);
-        for (size_t at = 0; good && at < count; at++)
-            good = s_add_mark (&transaction, target, maps[at], zgrid_pipeline_entry (target->pipeline, at),
-                               demand, &kinds[at]);
-        status = good && transaction.record_count ? mirror_transaction_commit (&transaction, target->client)
-                                                  : ZGRID_OK;
-        mirror_transaction_clear (&transaction);
-    }
-    return good && mirror_state_check (target, status);
 }
 
 //  A map that has already taken over passes, so that an interrupted command can be repeated.
@@ -329,7 +305,6 @@ s_warn_of_flaws (s_takeover_t *self, s_mark_t mark)
     return true;
 }
 
-//  `--finish` needs no such check, because the source has no further changes to its maps.
 static bool
 s_check_groups (s_takeover_t *self, const char *const *maps, size_t count)
 {
@@ -373,6 +348,64 @@ s_check_limits (s_takeover_t *self, const char *const *maps, size_t count)
         self->lacks_data = true;
     }
     return true;
+}
+
+static bool
+s_add_marks (const s_takeover_t *self, mirror_transaction_t *transaction, const char *const *maps,
+             size_t count, s_mark_t *kinds)
+{
+    copy_target_t *target = self->target;
+    int added = 0;
+    zgrid_pipeline_reset (target->pipeline);
+    for (size_t at = 0; added >= 0 && at < count; at++)
+        added = zgrid_pipeline_get (target->pipeline, MIRROR_STATE_MAP, zgrid_str (maps[at]), nullptr);
+    bool good = target_execute_all (target, MIRROR_STATE_MAP, added);
+    for (size_t at = 0; good && at < count; at++)
+        good = s_add_mark (transaction, target, maps[at], zgrid_pipeline_entry (target->pipeline, at),
+                           self->demand, &kinds[at]);
+    return good;
+}
+
+//  Checks the groups, and makes the transaction fail if a mirror adds a map to one of them after that. The check
+//  is skipped while the conditions equal those in `checked`.
+static bool
+s_require_groups (s_takeover_t *self, mirror_transaction_t *transaction, const char *const *maps,
+                  size_t count, buf_t *checked)
+{
+    if (!mirror_group_require (transaction, self->target, maps, count))
+        return false;
+    bytes_t conditions = buf_bytes (&transaction->conditions);
+    if (bytes_equal (conditions, buf_bytes (checked)))
+        return true;
+    buf_reset (checked);
+    buf_add (checked, conditions.data, conditions.size);
+    return s_check_groups (self, maps, count);
+}
+
+//  Replaces all cursors by marks at once. Otherwise a mirror could write a transaction to only the later
+//  maps. `--finish` can ignore groups, because the source has no further changes to its maps.
+static bool
+s_mark (s_takeover_t *self, const char *const *maps, size_t count, s_mark_t *kinds)
+{
+    buf_t checked = BUF_INIT;
+    int status = ZGRID_MISMATCH;
+    bool good = true;
+    for (unsigned attempt = 0; good && status == ZGRID_MISMATCH && attempt < MARK_ATTEMPTS; attempt++) {
+        mirror_transaction_t transaction = { .record_count = 0 };
+        good = (self->demand == MIRROR_VERIFIED
+                || s_require_groups (self, &transaction, maps, count, &checked))
+               && s_add_marks (self, &transaction, maps, count, kinds);
+        status = good && transaction.record_count
+                     ? mirror_transaction_commit (&transaction, self->target->client)
+                     : ZGRID_OK;
+        mirror_transaction_clear (&transaction);
+    }
+    buf_clear (&checked);
+    if (good && status == ZGRID_MISMATCH)
+        return copy_fail (self->target->error, status,
+                          "nothing has taken over, because a mirror keeps changing the cursors; stop it, and "
+                          "run this command again");
+    return good && mirror_state_check (self->target, status);
 }
 
 static bool
@@ -424,10 +457,9 @@ mirror_take_over (const tool_t *tool, copy_target_t *target, const char *const *
     s_mark_t *marks = calloc (count + 1, sizeof *marks);
     bool lacks_leases = false;
     bool good = marks || copy_out_of_memory (target->error);
-    good = good && (demand == MIRROR_VERIFIED || s_check_groups (&self, maps, count));
     for (size_t at = 0; good && demand == MIRROR_WHOLE && at < count; at++)
         good = s_refuse_flaws (target, maps[at]);
-    good = good && s_check_limits (&self, maps, count) && s_mark (target, maps, count, demand, marks);
+    good = good && s_check_limits (&self, maps, count) && s_mark (&self, maps, count, marks);
     for (size_t at = 0; good && at < count; at++) {
         lacks_leases |= marks[at] == MARK_PROMOTED && !mirror_jobs_are_reported (target, maps[at]);
         self.map = maps[at];
@@ -435,7 +467,7 @@ mirror_take_over (const tool_t *tool, copy_target_t *target, const char *const *
     }
     free (marks);
     for (size_t at = 0; good && target->level >= FEATURE_MIRRORED_MAPS && at < count; at++)
-        good = mirror_state_guard (target, maps[at], false);
+        good = mirror_state_release (target, maps[at]);
     if (!good)
         return false;
     uint64_t jobs = self.jobs.returned, lost = self.jobs.lost;
@@ -475,7 +507,7 @@ typedef struct {
     const tool_t *tool;
     copy_target_t target;
     json_t *maps; // An object whose keys are the mirrored maps
-    bool lacks_data;
+    bool has_listed, lacks_data;
 } s_promotion_t;
 
 static bool
@@ -487,7 +519,7 @@ s_add_mirrored_maps (void *arg, const copy_batch_t *entries)
         char name[TARGET_MAP_MAX];
         snprintf (name, sizeof name, "%.*s", (int) key.size, (const char *) key.data);
         const char *left_out = self->tool->operand_count ? nullptr : mirror_flaws_left_out (key);
-        if (left_out)
+        if (left_out && !self->has_listed)
             tool_warn (self->tool, "map %s was not mirrored, because it is an AP map", left_out);
         self->lacks_data |= left_out != nullptr;
         if (!mirror_jobs_is_key (key) && json_object_set_new_nocheck (self->maps, name, json_true ()) != 0)
@@ -500,12 +532,9 @@ s_add_mirrored_maps (void *arg, const copy_batch_t *entries)
 static bool
 s_add_guarded_maps (s_promotion_t *self)
 {
-    zgrid_entry_t reply;
-    int status = zgrid_client_call (self->tool->client, "HELLO", "default", nullptr, nullptr, nullptr,
-                                    &reply);
-    if (!mirror_state_check (&self->target, status))
+    json_auto_t *hello = mirror_state_hello (&self->target);
+    if (!hello)
         return false;
-    json_auto_t *hello = tree_to_json (reply.value);
     JSON_EACH (name, json_object_get (hello, "mirrored"))
         if (json_is_string (name)
             && json_object_set_new_nocheck (self->maps, json_string_value (name), json_true ()) != 0)
@@ -514,14 +543,53 @@ s_add_guarded_maps (s_promotion_t *self)
 }
 
 static bool
+s_list_maps (s_promotion_t *self)
+{
+    bool good = target_scan (&self->target, MIRROR_STATE_MAP, false, s_add_mirrored_maps, self)
+                && s_add_guarded_maps (self);
+    self->has_listed = true;
+    return good;
+}
+
+static bool
+s_promote_listed (s_promotion_t *self, mirror_demand_t demand)
+{
+    size_t count = 0;
+    const char **maps = calloc (json_object_size (self->maps), sizeof *maps);
+    if (!maps)
+        return copy_out_of_memory (self->target.error);
+    for (void *at = json_object_iter (self->maps); at; at = json_object_iter_next (self->maps, at))
+        maps[count++] = json_object_iter_key (at);
+    bool good = mirror_take_over (self->tool, &self->target, maps, count, demand, &self->lacks_data);
+    free (maps);
+    return good;
+}
+
+//  Starts over if a running mirror has added a map since the maps were listed.
+static bool
+s_promote_all (s_promotion_t *self, mirror_demand_t demand)
+{
+    copy_error_t *error = self->target.error;
+    for (unsigned attempt = 0; attempt < LIST_ATTEMPTS; attempt++) {
+        size_t count = json_object_size (self->maps);
+        if (s_promote_listed (self, demand))
+            return true;
+        if (error->status != ZGRID_MISMATCH || !s_list_maps (self) || json_object_size (self->maps) == count)
+            return false;
+        error->status = ZGRID_OK;
+    }
+    return copy_fail (error, ZGRID_MISMATCH,
+                      "nothing has taken over, because a mirror keeps adding maps; stop it, and run this "
+                      "command again");
+}
+
+static bool
 s_promote (s_promotion_t *self)
 {
     const tool_t *tool = self->tool;
     copy_error_t *error = self->target.error;
-    size_t count = 0;
     mirror_demand_t demand = s_options.accepts_loss ? MIRROR_AS_IT_IS : MIRROR_WHOLE;
-    if (!target_scan (&self->target, MIRROR_STATE_MAP, false, s_add_mirrored_maps, self)
-        || !s_add_guarded_maps (self))
+    if (!s_list_maps (self))
         return false;
     for (int at = 0; at < tool->operand_count; at++)
         if (!json_object_get (self->maps, tool->operands[at]))
@@ -531,17 +599,9 @@ s_promote (s_promotion_t *self)
         return copy_fail (
             error, ZGRID_NOTFOUND,
             "nothing has been mirrored into this cluster; name the mirror's target with --server");
-    if (tool->operand_count)
-        return mirror_take_over (tool, &self->target, (const char *const *) tool->operands,
-                                 (size_t) tool->operand_count, demand, &self->lacks_data);
-    const char **maps = calloc (json_object_size (self->maps), sizeof *maps);
-    if (!maps)
-        return copy_out_of_memory (error);
-    for (void *at = json_object_iter (self->maps); at; at = json_object_iter_next (self->maps, at))
-        maps[count++] = json_object_iter_key (at);
-    bool good = mirror_take_over (tool, &self->target, maps, count, demand, &self->lacks_data);
-    free (maps);
-    return good;
+    return tool->operand_count ? mirror_take_over (tool, &self->target, (const char *const *) tool->operands,
+                                                   (size_t) tool->operand_count, demand, &self->lacks_data)
+                               : s_promote_all (self, demand);
 }
 
 COMMAND (promote, HELP_MAPS + 8, 0, -1, "[MAP...] [--accept-data-loss]",

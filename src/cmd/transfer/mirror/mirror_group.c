@@ -2,8 +2,6 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "mirror_group.h"
 
-#include "mirror_state.h"
-
 static constexpr char PREFIX[] = "\xffgrup";
 
 typedef struct {
@@ -22,19 +20,38 @@ s_key (s_key_t key, const char *map)
     return bytes_of (key, sizeof PREFIX + size + 1);
 }
 
-bool
-mirror_group_record (copy_target_t *target, const char *const *maps, size_t count)
+void
+mirror_group_write (mirror_transaction_t *transaction, const copy_target_t *target, const char *const *maps,
+                    size_t count)
 {
     const s_group_t group = { hash_key (&target->secret, bytes_str (PREFIX)), htole64 (count) };
     const bytes_t value = bytes_of (&group, sizeof group);
-    mirror_transaction_t transaction = { .record_count = 0 };
     for (size_t at = 0; at < count; at++) {
         s_key_t key;
-        mirror_transaction_write (&transaction, MIRROR_STATE_MAP, s_key (key, maps[at]), &value, nullptr);
+        mirror_transaction_write (transaction, MIRROR_STATE_MAP, s_key (key, maps[at]), &value, nullptr);
     }
-    int status = mirror_transaction_commit (&transaction, target->client);
-    mirror_transaction_clear (&transaction);
-    return mirror_state_check (target, status);
+}
+
+bool
+mirror_group_require (mirror_transaction_t *transaction, copy_target_t *target, const char *const *maps,
+                      size_t count)
+{
+    s_key_t room;
+    int added = 0;
+    zgrid_pipeline_reset (target->pipeline);
+    for (size_t at = 0; added >= 0 && at < count; at++) {
+        bytes_t key = s_key (room, maps[at]);
+        added = zgrid_pipeline_get (target->pipeline, MIRROR_STATE_MAP,
+                                    (zgrid_bytes_t) { key.data, key.size }, nullptr);
+    }
+    if (!target_execute_all (target, MIRROR_STATE_MAP, added))
+        return false;
+    for (size_t at = 0; at < count; at++) {
+        const zgrid_entry_t *record = zgrid_pipeline_entry (target->pipeline, at);
+        mirror_transaction_require (transaction, MIRROR_STATE_MAP, s_key (room, maps[at]),
+                                    record->status == ZGRID_OK ? record->version : 0);
+    }
+    return true;
 }
 
 typedef struct {

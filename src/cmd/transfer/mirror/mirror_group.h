@@ -8,11 +8,18 @@
 #ifndef ZGRID_MIRROR_GROUP_H_INCLUDED
 #define ZGRID_MIRROR_GROUP_H_INCLUDED
 
-#include "cmd/transfer/target.h"
+#include "mirror_state.h"
 
-//  Makes the maps a group, and removes them from their previous ones. The caller must hold their locks.
+//  Adds the writes that make the maps a group, and remove them from their previous ones. The caller must hold
+//  their locks.
+void
+mirror_group_write (mirror_transaction_t *transaction, const copy_target_t *target, const char *const *maps,
+                    size_t count);
+
+//  Adds the conditions that the maps' groups stay as they are now.
 [[nodiscard]] bool
-mirror_group_record (copy_target_t *target, const char *const *maps, size_t count);
+mirror_group_require (mirror_transaction_t *transaction, copy_target_t *target, const char *const *maps,
+                      size_t count);
 
 //  Fails if one of the maps is mirrored together with a map that is not among them. Sets *left_behind to a
 //  map whose group has lost members to a later mirror, or to NULL. Maps that have taken over are ignored.

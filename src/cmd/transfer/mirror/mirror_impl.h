@@ -41,6 +41,7 @@ typedef struct {
     buf_t saved, applied;
     bool is_incomplete; // The saved cursor must begin with MIRROR_COPYING
     bool is_new;        // The saved cursor must be MIRROR_NEW, and the snapshot is held like other changes
+    bool had_copy;      // Before the present session
     uint64_t cursor_version, saved_at, verified_at;
     uint64_t token, finish_token;
     bool is_reserved; // This session has taken the lock
@@ -92,6 +93,12 @@ struct mirror_session {
     pthread_t thread;
     bool is_started;
 };
+
+static inline bool
+mirror_map_is_open (const mirror_map_t *self)
+{
+    return self->phase != MIRROR_WAITING;
+}
 
 static inline uint64_t
 mirror_now (void)
@@ -145,7 +152,12 @@ mirror_map_load (mirror_map_t *self);
 [[nodiscard]] bool
 mirror_map_check (mirror_map_t *self, bool *removes_most);
 
-//  Starts to follow the source, from the saved cursor or with a new copy. It needs the lock.
+//  Adds the map's part to the transaction that records its group. That fails if the map has taken over, and
+//  gives it a cursor if it has none, so that `promote` finds every member of a group.
+[[nodiscard]] bool
+mirror_map_enroll (mirror_map_t *self, mirror_transaction_t *transaction);
+
+//  Starts to follow the source, from the saved cursor or with a new copy. The map must be enrolled.
 [[nodiscard]] bool
 mirror_map_open (mirror_map_t *self);
 

@@ -217,13 +217,6 @@ mirror_map_load (mirror_map_t *self)
                          self->name, self->name);
 }
 
-static bool
-s_fail_cursor_changed (mirror_map_t *self)
-{
-    return copy_fail (&self->session->error, ZGRID_MISMATCH,
-                      "the saved cursor of map %s was changed or deleted", self->name);
-}
-
 //  An operator deletes the cursor to request a new copy, which must also work while the source is idle.
 static bool
 s_verify_cursor (mirror_map_t *self)
@@ -233,7 +226,8 @@ s_verify_cursor (mirror_map_t *self)
         return true;
     self->verified_at = mirror_now ();
     return mirror_state_check (&self->session->target, s_get_cursor (self, &entry))
-           && (entry.version == self->cursor_version || s_fail_cursor_changed (self));
+           && (entry.version == self->cursor_version
+               || mirror_state_fail_changed (&self->session->target, self->name));
 }
 
 //  The condition notices a target that has lost its data or was restored meanwhile, where the cursor would
@@ -247,7 +241,7 @@ s_put_cursor (mirror_map_t *self, bytes_t text)
     int status = zgrid_client_put (self->session->target_client, MIRROR_STATE_MAP, zgrid_str (self->name),
                                    (zgrid_bytes_t) { text.data, text.size }, &options, &entry);
     if (status == ZGRID_MISMATCH || status == ZGRID_NOTFOUND)
-        return s_fail_cursor_changed (self);
+        return mirror_state_fail_changed (&self->session->target, self->name);
     if (!mirror_state_check (&self->session->target, status))
         return false;
     self->cursor_version = entry.version;
@@ -447,10 +441,10 @@ mirror_map_check (mirror_map_t *self, bool *removes_most)
 //  The watch is opened before extra keys are deleted, so a key that is deleted later still arrives as a
 //  change. The cursor is replaced afterward, so an interruption repeats the deletion.
 static bool
-s_begin_copy (mirror_map_t *self, bool had_copy)
+s_begin_copy (mirror_map_t *self)
 {
     copy_target_t *target = &self->session->target;
-    if (had_copy) {
+    if (self->had_copy) {
         tool_warn (self->session->config->tool, "cannot resume map %s from a saved cursor; copying it again",
                    self->name);
         self->status.resyncs++;
@@ -478,6 +472,22 @@ s_on_ready (zgrid_watch_t *watch, void *arg)
 }
 
 bool
+mirror_map_enroll (mirror_map_t *self, mirror_transaction_t *transaction)
+{
+    copy_target_t *target = &self->session->target;
+    mirror_transaction_require (transaction, MIRROR_STATE_MAP, bytes_str (self->name), self->cursor_version);
+    if (mirror_map_is_open (self))
+        return true;
+    self->had_copy = self->cursor_version || self->saved_at;
+    self->is_new = self->is_late && !self->had_copy && !self->session->divides_transactions;
+    bytes_t cursor = bytes_str (self->is_new ? MIRROR_NEW : MIRROR_COPYING);
+    if (!self->cursor_version)
+        mirror_transaction_write (transaction, MIRROR_STATE_MAP, bytes_str (self->name), &cursor, nullptr);
+    target->arg = self;
+    return !self->is_new || mirror_jobs_note_reported (target, self->name); // `promote` may come at any time
+}
+
+bool
 mirror_map_open (mirror_map_t *self)
 {
     copy_target_t *target = &self->session->target;
@@ -486,25 +496,21 @@ mirror_map_open (mirror_map_t *self)
         return self->is_finished;
     if (!s_open_watch (self, &resumed) || (!resumed && !target_check_replaceable (target, self->name)))
         return false;
-    bool had_copy = self->cursor_version || self->saved_at,
-         in_snapshot = zgrid_watch_in_snapshot (self->watch);
+    bool in_snapshot = zgrid_watch_in_snapshot (self->watch);
     bytes_t cursor = bytes_str (s_text (&self->saved));
-    self->is_new = self->is_late && !had_copy && !self->session->divides_transactions;
     self->is_incomplete = !self->is_new
                           && (bytes_strip_prefix (&cursor, MIRROR_COPYING) || !resumed || in_snapshot);
     self->plan = (mirror_plan_t) { &target->secret, .bytes_max = target->value_max / 2 };
     target->arg = self;
     const mirror_part_t part = { self->name, .keep_lock = mirror_keep_lock_for_write,
                                  .skip_step = mirror_map_mark_incomplete, .arg = self };
-    if (self->is_new && !mirror_jobs_note_reported (target, self->name)) // `promote` may come at any time
-        return false;
     //  Giving the cursor a new version makes any commit fail that an earlier session still has under way.
     if (!mirror_map_set_cursor (self, &self->applied, cursor) || !s_save (self, true)
-        || (s_can_guard (self->session) && !mirror_state_guard (target, self->name, true))
+        || (s_can_guard (self->session) && !mirror_state_guard (target, self->name, self->cursor_version))
         || (self->session->divides_transactions
             && !mirror_flaws_set (target, self->name, MIRROR_DIVIDED, true))
         || !mirror_keep_locks (self->session)
-        || !(resumed ? mirror_commit_recover (target, &part) : s_begin_copy (self, had_copy)))
+        || !(resumed ? mirror_commit_recover (target, &part) : s_begin_copy (self)))
         return false;
     self->phase = in_snapshot && !self->is_new ? MIRROR_STREAMING : MIRROR_JOINING;
     self->has_news = true;

@@ -36,24 +36,53 @@ s_holds_changes (const mirror_map_t *map)
 static bool
 s_is_candidate (const mirror_map_t *map)
 {
-    return map->phase == MIRROR_WAITING && !map->is_finished;
+    return !mirror_map_is_open (map) && !map->is_finished;
 }
 
-//  Does nothing unless a map is about to be opened.
+//  Does nothing unless a map is about to be opened. This transaction is conditional on the cursors, and that of
+//  `promote` on the groups, so a map either joins before a promotion and is part of it, or does not join.
 static bool
 s_record_group (mirror_session_t *self)
 {
+    bool has_grown = false;
+    for (size_t at = 0; at < self->known; at++)
+        has_grown |= self->maps[at]->is_reserved && s_is_candidate (self->maps[at]);
+    if (!has_grown)
+        return true;
+    mirror_transaction_t transaction = { .record_count = 0 };
     const char *names[MIRROR_MAPS_MAX];
     size_t count = 0;
-    bool has_grown = false;
-    for (size_t at = 0; at < self->known; at++) {
-        const mirror_map_t *map = self->maps[at];
+    bool good = true;
+    for (size_t at = 0; good && at < self->known; at++) {
+        mirror_map_t *map = self->maps[at];
         if (!map->is_reserved || map->is_finished)
             continue;
         names[count++] = map->name;
-        has_grown |= s_is_candidate (map);
+        good = mirror_keep_locks (self) && mirror_map_enroll (map, &transaction);
     }
-    return !has_grown || mirror_group_record (&self->target, names, count);
+    mirror_group_write (&transaction, &self->target, names, count);
+    int status = good ? mirror_transaction_commit (&transaction, self->target_client) : ZGRID_OK;
+    mirror_transaction_clear (&transaction);
+    return status == ZGRID_MISMATCH
+               ? copy_fail (&self->error, status, "a saved cursor was changed or deleted")
+               : good && mirror_state_check (&self->target, status);
+}
+
+//  Once the target has taken over everything that it had, the mirror must not begin to copy further maps.
+static void
+s_drop_maps_after_takeover (mirror_session_t *self)
+{
+    bool has_taken_over = false;
+    for (size_t at = 0; at < self->known; at++) {
+        const mirror_map_t *map = self->maps[at];
+        if (!map->is_finished && (map->cursor_version || map->saved_at))
+            return;
+        has_taken_over |= map->is_finished;
+    }
+    for (size_t at = 0; has_taken_over && !self->config->finish && at < self->known; at++) {
+        mirror_unlock (self->maps[at]);
+        self->maps[at]->is_finished = true;
+    }
 }
 
 //  Two mirrors must not divide the maps between them, because each would write its part of a transaction.
@@ -66,12 +95,14 @@ s_admit_maps (mirror_session_t *self)
     self->known = self->count;
     self->admits_at = mirror_now () + RETRY_PAUSE_MS;
     bool good = true, removes_most;
-    for (size_t at = 0; good && at < self->known; at++) {
-        mirror_map_t *map = self->maps[at];
-        if (s_is_candidate (map))
-            good = mirror_keep_locks (self)
-                   && (map->is_checked ? mirror_map_load (map) : mirror_map_check (map, &removes_most));
-    }
+    for (size_t at = 0; good && at < self->known; at++)
+        if (s_is_candidate (self->maps[at]) && self->maps[at]->is_checked)
+            good = mirror_keep_locks (self) && mirror_map_load (self->maps[at]);
+    if (good)
+        s_drop_maps_after_takeover (self);
+    for (size_t at = 0; good && at < self->known; at++)
+        if (s_is_candidate (self->maps[at]) && !self->maps[at]->is_checked)
+            good = mirror_keep_locks (self) && mirror_map_check (self->maps[at], &removes_most);
     for (size_t at = 0; good && at < self->known; at++) {
         mirror_map_t *map = self->maps[at];
         if (!s_is_candidate (map))

@@ -2,11 +2,11 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "mirror_state.h"
 
+#include <inttypes.h>
 #include <poll.h>
 #include <stdlib.h>
 
 #include "cmd/transfer/copy/mirror_status.h"
-#include "cmd/zgrid/command_line/removal.h"
 #include "cmd/zgrid/queries/cluster.h"
 #include "host/clocks.h"
 
@@ -34,6 +34,35 @@ mirror_state_check (copy_target_t *target, int status)
 {
     return status == ZGRID_OK
            || target_fail (target, status, MIRROR_STATE_MAP, zgrid_client_error (target->client));
+}
+
+bool
+mirror_state_fail_changed (copy_target_t *target, const char *map)
+{
+    return copy_fail (target->error, ZGRID_MISMATCH, "the saved cursor of map %s was changed or deleted",
+                      map);
+}
+
+json_t *
+mirror_state_hello (copy_target_t *target)
+{
+    zgrid_entry_t reply;
+    int status = zgrid_client_call (target->client, "HELLO", "default", nullptr, nullptr, nullptr, &reply);
+    if (!mirror_state_check (target, status))
+        return nullptr;
+    json_t *hello = tree_to_json (reply.value);
+    if (!hello)
+        (void) copy_out_of_memory (target->error);
+    return hello;
+}
+
+bool
+mirror_state_lists (json_t *hello, const char *field, const char *map)
+{
+    JSON_EACH (name, json_object_get (hello, field))
+        if (json_is_string (name) && strcmp (json_string_value (name), map) == 0)
+            return true;
+    return false;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -76,22 +105,55 @@ s_await_members (copy_target_t *target, const char *map)
     return !refusal || target_fail (target, refusal->status, map, refusal->error);
 }
 
-bool
-mirror_state_guard (copy_target_t *target, const char *map, bool is_on)
+//  Turns the state on if `epoch` is given, and otherwise off. Returns the status.
+static int
+s_set_mirrored (copy_target_t *target, const char *map, const char *epoch)
 {
-    if (is_on && removal_is_mirrored (target->client, map))
-        return true;
-    const char *const words[] = { "map", map, "mirrored", is_on ? "on" : "off" };
+    const char *const words[] = { "map", map, "mirrored", epoch ? "on" : "off", epoch };
+    uint32_t count = epoch ? 5 : 4;
     buf_t order = BUF_INIT;
-    wire_add_array (&order, sizeof words / sizeof *words);
-    for (size_t at = 0; at < sizeof words / sizeof *words; at++)
+    wire_add_array (&order, count);
+    for (uint32_t at = 0; at < count; at++)
         wire_add_text (&order, words[at]);
-    zgrid_client_act_as_mirror (target->client, is_on);
+    zgrid_client_act_as_mirror (target->client, epoch != nullptr);
     int status = order.failed
                      ? ZGRID_NOMEM
                      : zgrid_client_call (target->client, "ADMIN", map, nullptr,
                                           &(zgrid_bytes_t) { order.data, order.size }, nullptr, nullptr);
     buf_clear (&order);
+    return status;
+}
+
+//  A promotion replaces the cursor and then changes the view. Reading the two in the opposite order ensures
+//  that either this function or the coordinator notices it.
+bool
+mirror_state_guard (copy_target_t *target, const char *map, uint64_t cursor_version)
+{
+    uint64_t deadline = clocks_ms (CLOCK_MONOTONIC) + GUARD_WAIT_MS;
+    for (;; poll (nullptr, 0, GUARD_PAUSE_MS)) {
+        json_auto_t *hello = mirror_state_hello (target);
+        if (!hello || mirror_state_lists (hello, "mirrored", map))
+            return hello;
+        zgrid_entry_t cursor;
+        int status = zgrid_client_get (target->client, MIRROR_STATE_MAP, zgrid_str (map), nullptr, &cursor);
+        if (status == ZGRID_NOTFOUND || (status == ZGRID_OK && cursor.version != cursor_version))
+            return mirror_state_fail_changed (target, map);
+        if (!mirror_state_check (target, status))
+            return false;
+        char epoch[24];
+        snprintf (epoch, sizeof epoch, "%" PRIu64, (uint64_t) cluster_number (hello, "epoch"));
+        status = s_set_mirrored (target, map, epoch);
+        if (status == ZGRID_OK)
+            return s_await_members (target, map);
+        if (status != ZGRID_MISMATCH || clocks_ms (CLOCK_MONOTONIC) >= deadline)
+            return target_fail (target, status, map, zgrid_client_error (target->client));
+    }
+}
+
+bool
+mirror_state_release (copy_target_t *target, const char *map)
+{
+    int status = s_set_mirrored (target, map, nullptr);
     return status == ZGRID_OK ? s_await_members (target, map)
                               : target_fail (target, status, map, zgrid_client_error (target->client));
 }

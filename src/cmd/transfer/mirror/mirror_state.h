@@ -3,6 +3,8 @@
 #ifndef ZGRID_MIRROR_STATE_H_INCLUDED
 #define ZGRID_MIRROR_STATE_H_INCLUDED
 
+#include <jansson.h>
+
 #include "cmd/transfer/target.h"
 
 //  The map in the target that has a cursor and a lock for each mirrored map, under that map's name.
@@ -32,9 +34,26 @@ mirror_watch_options (const char *saved);
 [[nodiscard]] bool
 mirror_state_check (copy_target_t *target, int status);
 
-//  Makes the target reject other writers of a map, or accept them again, and waits until all partitions do.
+//  Records that someone else has changed the map's cursor. Returns false.
+bool
+mirror_state_fail_changed (copy_target_t *target, const char *map);
+
+//  Returns the target's reply to HELLO, which the caller owns, or NULL after an error.
+json_t *
+mirror_state_hello (copy_target_t *target);
+
+//  Returns true if a field of that reply, such as "mirrored", lists the map.
+bool
+mirror_state_lists (json_t *hello, const char *field, const char *map);
+
+//  Makes the target reject other writers of a map, and waits until all partitions do. Fails with
+//  ZGRID_MISMATCH if the map's cursor has another version, as it has after a promotion.
 [[nodiscard]] bool
-mirror_state_guard (copy_target_t *target, const char *map, bool is_on);
+mirror_state_guard (copy_target_t *target, const char *map, uint64_t cursor_version);
+
+//  Makes the target accept them again, and waits likewise.
+[[nodiscard]] bool
+mirror_state_release (copy_target_t *target, const char *map);
 
 //  A transaction in the target. Initialize with zeros.
 typedef struct {

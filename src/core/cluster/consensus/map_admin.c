@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "base/text/args.h"
 #include "protocol/feature.h"
 #include "protocol/status.h"
 #include "cluster/view/map_change.h"
@@ -68,19 +69,27 @@ s_store (view_t *view, const map_settings_t *map, bool is_declared, char why[MAP
     return view_set_map (view, map) ? ZGRID_OK : s_refuse (why, ZGRID_NOMEM, "out of memory");
 }
 
+//  A mirror names the last view that it has seen, and "off" always makes a new view. A delayed "on" therefore
+//  cannot undo a promotion.
 static unsigned
-s_set_mirrored (view_t *view, bytes_t name, bytes_t state, bool *changed, char why[MAP_SENTENCE_MAX])
+s_set_mirrored (view_t *view, const bytes_t *words, size_t count, bool *changed, char why[MAP_SENTENCE_MAX])
 {
+    bytes_t name = words[1];
     map_settings_t map = *view_map (view, name);
-    bool is_declared = *map.name != 0, is_on = bytes_is (state, "on");
-    if ((!is_on && !bytes_is (state, "off")) || bytes_is (name, WIRE_MIRROR_MAP)
-        || bytes_is (name, WIRE_INTENT_MAP))
+    bool is_declared = *map.name != 0, is_on = bytes_is (words[3], "on"), has_epoch = count == 5;
+    uint64_t epoch = 0;
+    if ((!is_on && !bytes_is (words[3], "off")) || (has_epoch && !(is_on && word_uint (words[4], &epoch)))
+        || bytes_is (name, WIRE_MIRROR_MAP) || bytes_is (name, WIRE_INTENT_MAP))
         return s_refuse (why, ZGRID_MALFORMED,
-                         "expected map NAME mirrored on|off, with an application's map");
+                         "expected map NAME mirrored on [EPOCH] or off, with an application's map");
     if (view->level < FEATURE_MIRRORED_MAPS)
         return s_refuse (why, ZGRID_MISMATCH, "mirrored needs a newer format level; see `zgrid upgrade`");
-    if (map.mirrored == is_on)
+    if (map.mirrored == is_on) {
+        *changed |= !is_on;
         return ZGRID_OK;
+    }
+    if (has_epoch && (epoch != view->version || *changed))
+        return s_refuse (why, ZGRID_MISMATCH, "the cluster's view has changed since that epoch");
     map.mirrored = is_on;
     memcpy (map.name, name.data, name.size);
     map.name[name.size] = 0;
@@ -100,8 +109,8 @@ map_admin_apply (view_t *view, const bytes_t *words, size_t count, bool *changed
     if (name.size == 0 || name.size > VIEW_MAP_MAX || memchr (name.data, 0, name.size))
         return s_refuse (why, ZGRID_MALFORMED,
                          "a map name must be 1 to 255 bytes long and contain no zero byte");
-    if (count == 4 && bytes_is (words[2], "mirrored"))
-        return s_set_mirrored (view, name, words[3], changed, why);
+    if ((count == 4 || count == 5) && bytes_is (words[2], "mirrored"))
+        return s_set_mirrored (view, words, count, changed, why);
     const map_settings_t before = *view_map (view, name);
     map_settings_t map = before;
     bool is_declared = *before.name != 0, resets = count == 3 && bytes_is (words[2], "reset");

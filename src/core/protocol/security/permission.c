@@ -181,7 +181,7 @@ s_may_touch (const user_t *user, uint32_t rights, bytes_t map, denial_t *denial)
                && s_has_all (user, RIGHT_WRITE, bytes_str ("*"), denial));
 }
 
-//  Finds the map in ADMIN ["map", NAME, "mirrored", STATE], which a mirror sends without being an admin.
+//  Finds the map in ADMIN ["map", NAME, "mirrored", STATE, ...], which a mirror sends without being an admin.
 static bool
 s_marks_mirrored_map (const request_t *request, bytes_t *map)
 {
@@ -190,9 +190,10 @@ s_marks_mirrored_map (const request_t *request, bytes_t *map)
     mp_reader_t reader = mp_of (request->value.bytes);
     uint32_t count;
     bytes_t verb, setting, state;
-    return mp_array (&reader, &count) && count == 4 && mp_bytes (&reader, &verb) && bytes_is (verb, "map")
-           && mp_bytes (&reader, map) && mp_bytes (&reader, &setting) && bytes_is (setting, "mirrored")
-           && mp_bytes (&reader, &state) && (bytes_is (state, "on") || bytes_is (state, "off"));
+    return mp_array (&reader, &count) && (count == 4 || count == 5) && mp_bytes (&reader, &verb)
+           && bytes_is (verb, "map") && mp_bytes (&reader, map) && mp_bytes (&reader, &setting)
+           && bytes_is (setting, "mirrored") && mp_bytes (&reader, &state)
+           && (bytes_is (state, "on") || bytes_is (state, "off"));
 }
 
 static bool

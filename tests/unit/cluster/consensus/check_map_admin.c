@@ -1,5 +1,6 @@
 //  check_map_admin: operators change settings of maps; the cluster agrees on them.
 //  SPDX-License-Identifier: MPL-2.0
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "lib/grid.h"
@@ -72,6 +73,21 @@ TEST (only_the_end_of_a_mirror_makes_its_map_writable)
     ck_assert_uint_eq (grid_admin (&s_grid, 0, "map m mirrored off", &text), ZGRID_OK);
     ck_assert_uint_eq (grid_view (&s_grid)->maps_count, 0);
     ck_assert_uint_eq (grid_admin (&s_grid, 0, "map zgrid.mirror mirrored on", &text), ZGRID_MALFORMED);
+}
+
+TEST (a_delayed_mirror_cannot_undo_a_promotion)
+{
+    grid_begin (&s_grid, 3);
+    const char *text;
+    char order[64];
+
+    snprintf (order, sizeof order, "map m mirrored on %" PRIu64, grid_view (&s_grid)->version);
+    ck_assert_uint_eq (grid_admin (&s_grid, 0, "map m mirrored off", &text), ZGRID_OK);
+    ck_assert_uint_eq (grid_admin (&s_grid, 0, order, &text), ZGRID_MISMATCH);
+    snprintf (order, sizeof order, "map m mirrored on %" PRIu64, grid_view (&s_grid)->version);
+    ck_assert_uint_eq (grid_admin (&s_grid, 0, order, &text), ZGRID_OK);
+    ck_assert_uint_eq (grid_admin (&s_grid, 0, order, &text), ZGRID_OK);
+    ck_assert (s_settings ("m")->mirrored);
 }
 
 TEST (a_reset_keeps_the_min_sync_of_a_protected_map)
