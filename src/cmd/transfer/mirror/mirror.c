@@ -314,35 +314,43 @@ s_prepare (mirror_t *self)
            && (!removes_most || removal_count_down (s_options.yes, NULL, NULL));
 }
 
-//  Waits a moment, and returns false if the thread has failed.
+//  Returns false if the thread has failed.
 static bool
-s_tick (mirror_t *self)
+s_check_session (mirror_t *self)
 {
-    poll (NULL, 0, TICK_MS);
     const copy_error_t *failure = mirror_session_failure (self->session);
     if (failure)
         self->error = *failure;
     return !failure;
 }
 
+//  A batch can be written only after a search that finds no new map, so one that finds some is repeated as soon
+//  as the thread asks.
 static bool
 s_supervise (mirror_t *self)
 {
     const char *shown = "";
     double shown_at = progress_now (), discovered_at = shown_at;
+    bool has_grown = false;
     while (!tool_stop_requested () && !mirror_session_is_finished (self->session)) {
-        if (!s_tick (self))
+        if (has_grown)
+            mirror_session_await_wanted_discovery (self->session, TICK_MS);
+        else
+            poll (NULL, 0, TICK_MS);
+        if (!s_check_session (self))
             return false;
         s_show_progress (self, &shown, &shown_at);
         uint64_t wanted = mirror_session_wanted_discovery (self->session);
-        if (self->all_maps
-            && progress_now () - discovered_at >= (wanted ? DISCOVERY_PAUSE : DISCOVERY_INTERVAL)) {
+        double pause = !wanted ? DISCOVERY_INTERVAL : has_grown ? 0 : DISCOVERY_PAUSE;
+        if (self->all_maps && progress_now () - discovered_at >= pause) {
+            size_t count = self->count;
             bool has_answered;
             if (!s_discover_maps (self, &has_answered))
                 return false;
             s_record_ap_maps (self);
             if (has_answered) // Otherwise the waiting changes may belong with some in an unknown map
                 mirror_session_end_discovery (self->session, wanted);
+            has_grown = self->count > count;
             discovered_at = progress_now ();
         }
     }
@@ -363,7 +371,8 @@ s_wait_until_complete (mirror_t *self)
                       + (double) (s_options.wait_ms ? s_options.wait_ms : FINISH_WAIT_MS) / 1000;
     for (const char *waits_for = NULL;;) {
         size_t count = self->count;
-        if (!s_tick (self)
+        poll (NULL, 0, TICK_MS);
+        if (!s_check_session (self)
             || !mirror_find_incomplete (tool->client, &self->target, self->names, count, &waits_for)
             || (!waits_for && self->all_maps && !s_discover_maps (self, nullptr)))
             return false;

@@ -20,6 +20,7 @@ constexpr uint64_t MIRROR_HELD_MAX = 512U << 20;
 
 typedef enum {
     MIRROR_WAITING,   // It has no watch
+    MIRROR_ARRIVING,  // It is new and its changes are held, but the target does not know of it yet
     MIRROR_STREAMING, // Its snapshot is written as it arrives
     MIRROR_JOINING,   // Its changes are held, and the target may have some that have not arrived yet
     MIRROR_FOLLOWING
@@ -90,6 +91,7 @@ struct mirror_session {
     _Atomic uint64_t stopped_at, wanted_discovery, finished_discovery;
     atomic_bool has_failed;
     pthread_mutex_t mutex;
+    pthread_cond_t wants_discovery;
     pthread_t thread;
     bool is_started;
 };
@@ -97,7 +99,7 @@ struct mirror_session {
 static inline bool
 mirror_map_is_open (const mirror_map_t *self)
 {
-    return self->phase != MIRROR_WAITING;
+    return self->phase != MIRROR_WAITING && self->phase != MIRROR_ARRIVING;
 }
 
 static inline uint64_t
@@ -151,6 +153,10 @@ mirror_map_load (mirror_map_t *self);
 //  Checks that the map can be mirrored, without changing anything.
 [[nodiscard]] bool
 mirror_map_check (mirror_map_t *self, bool *removes_most);
+
+//  Starts to hold the changes of a map that the source has just created. It does not involve the target.
+[[nodiscard]] bool
+mirror_map_watch_new (mirror_map_t *self);
 
 //  Adds the map's part to the transaction that records its group. That fails if the map has taken over, and
 //  gives it a cursor if it has none, so that `promote` finds every member of a group.

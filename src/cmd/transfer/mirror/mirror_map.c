@@ -415,11 +415,21 @@ mirror_map_check (mirror_map_t *self, bool *removes_most)
     bool resumed;
     if (!mirror_map_load (self) || self->is_finished)
         return self->is_finished;
-    if (!s_check_permissions (self, &size) || !s_open_watch (self, &resumed))
+    if (!s_check_permissions (self, &size))
         return false;
-    zgrid_watch_destroy (&self->watch);
     self->extra_keys = 0;
     self->is_late &= size == 0;
+    if (self->phase == MIRROR_ARRIVING) {
+        //  The next session treats it like a map that was there from the start
+        if (size || self->cursor_version)
+            return copy_fail (&session->error, ZGRID_MISMATCH, "the target already has the new map %s",
+                              self->name);
+        self->is_checked = true;
+        return target_check_replaceable (&session->target, self->name);
+    }
+    if (!s_open_watch (self, &resumed))
+        return false;
+    zgrid_watch_destroy (&self->watch);
     if (!target_check_replaceable (&session->target, self->name)
         || (size && !resumed && !target_scan (&session->target, self->name, false, s_count_extra_keys, self)))
         return false;
@@ -438,10 +448,9 @@ mirror_map_check (mirror_map_t *self, bool *removes_most)
                self->name, self->extra_keys, self->extra_keys == 1 ? "" : "s");
 }
 
-//  The watch is opened before extra keys are deleted, so a key that is deleted later still arrives as a
-//  change. The cursor is replaced afterward, so an interruption repeats the deletion.
+//  The watch must be open, so that a key that the source deletes later still arrives as a change.
 static bool
-s_begin_copy (mirror_map_t *self)
+s_prepare_copy (mirror_map_t *self)
 {
     copy_target_t *target = &self->session->target;
     if (self->had_copy) {
@@ -459,9 +468,7 @@ s_begin_copy (mirror_map_t *self)
                 && target_scan (target, self->name, false, s_delete_extra_keys, self)
                 && mirror_flaws_set (target, self->name, MIRROR_DESTROYED, false)
                 && mirror_jobs_forget (target, self->name) && mirror_jobs_note_reported (target, self->name);
-    return mirror_keep_lock_for_write (self) && good
-           && mirror_map_set_cursor (self, &self->applied, bytes_str (zgrid_watch_cursor (self->watch)))
-           && mirror_map_save (self);
+    return mirror_keep_lock_for_write (self) && good;
 }
 
 static void
@@ -469,6 +476,33 @@ s_on_ready (zgrid_watch_t *watch, void *arg)
 {
     (void) watch;
     ((mirror_map_t *) arg)->has_news = true;
+}
+
+static void
+s_begin_receiving (mirror_map_t *self)
+{
+    const copy_target_t *target = &self->session->target;
+    self->plan = (mirror_plan_t) { &target->secret, .bytes_max = target->value_max / 2 };
+    self->has_news = true;
+    zgrid_watch_on_ready (self->watch, s_on_ready, self);
+}
+
+static bool
+s_start_at_watch (mirror_map_t *self)
+{
+    return mirror_map_set_cursor (self, &self->applied, bytes_str (zgrid_watch_cursor (self->watch)));
+}
+
+bool
+mirror_map_watch_new (mirror_map_t *self)
+{
+    zgrid_watch_options_t options = mirror_watch_options ("");
+    if (!mirror_map_check_source (
+            self, zgrid_watch_new (&self->watch, self->session->source, self->name, &options)))
+        return false;
+    self->phase = MIRROR_ARRIVING;
+    s_begin_receiving (self);
+    return s_start_at_watch (self);
 }
 
 bool
@@ -487,34 +521,49 @@ mirror_map_enroll (mirror_map_t *self, mirror_transaction_t *transaction)
     return !self->is_new || mirror_jobs_note_reported (target, self->name); // `promote` may come at any time
 }
 
-bool
-mirror_map_open (mirror_map_t *self)
+//  Giving the cursor a new version makes any commit fail that an earlier session still has under way.
+static bool
+s_claim (mirror_map_t *self)
+{
+    mirror_session_t *session = self->session;
+    session->target.arg = self;
+    return s_save (self, true)
+           && (!s_can_guard (session)
+               || mirror_state_guard (&session->target, self->name, self->cursor_version))
+           && (!session->divides_transactions
+               || mirror_flaws_set (&session->target, self->name, MIRROR_DIVIDED, true))
+           && mirror_keep_locks (session);
+}
+
+static bool
+s_open_waiting (mirror_map_t *self)
 {
     copy_target_t *target = &self->session->target;
     bool resumed;
-    if (!mirror_map_load (self) || self->is_finished)
-        return self->is_finished;
     if (!s_open_watch (self, &resumed) || (!resumed && !target_check_replaceable (target, self->name)))
         return false;
-    bool in_snapshot = zgrid_watch_in_snapshot (self->watch);
+    s_begin_receiving (self);
     bytes_t cursor = bytes_str (s_text (&self->saved));
     self->is_incomplete = !self->is_new
-                          && (bytes_strip_prefix (&cursor, MIRROR_COPYING) || !resumed || in_snapshot);
-    self->plan = (mirror_plan_t) { &target->secret, .bytes_max = target->value_max / 2 };
-    target->arg = self;
+                          && (bytes_strip_prefix (&cursor, MIRROR_COPYING) || !resumed
+                              || zgrid_watch_in_snapshot (self->watch));
+    if (!mirror_map_set_cursor (self, &self->applied, cursor) || !s_claim (self))
+        return false;
     const mirror_part_t part = { self->name, .keep_lock = mirror_keep_lock_for_write,
                                  .skip_step = mirror_map_mark_incomplete, .arg = self };
-    //  Giving the cursor a new version makes any commit fail that an earlier session still has under way.
-    if (!mirror_map_set_cursor (self, &self->applied, cursor) || !s_save (self, true)
-        || (s_can_guard (self->session) && !mirror_state_guard (target, self->name, self->cursor_version))
-        || (self->session->divides_transactions
-            && !mirror_flaws_set (target, self->name, MIRROR_DIVIDED, true))
-        || !mirror_keep_locks (self->session)
-        || !(resumed ? mirror_commit_recover (target, &part) : s_begin_copy (self)))
+    //  The old cursor stays until extra keys are deleted, so that an interruption repeats the deletion.
+    return resumed ? mirror_commit_recover (target, &part)
+                   : s_prepare_copy (self) && s_start_at_watch (self) && mirror_map_save (self);
+}
+
+bool
+mirror_map_open (mirror_map_t *self)
+{
+    if (!mirror_map_load (self) || self->is_finished)
+        return self->is_finished;
+    if (!(self->phase == MIRROR_ARRIVING ? s_claim (self) && s_prepare_copy (self) : s_open_waiting (self)))
         return false;
-    self->phase = in_snapshot && !self->is_new ? MIRROR_STREAMING : MIRROR_JOINING;
-    self->has_news = true;
-    zgrid_watch_on_ready (self->watch, s_on_ready, self);
+    self->phase = zgrid_watch_in_snapshot (self->watch) && !self->is_new ? MIRROR_STREAMING : MIRROR_JOINING;
     mirror_map_publish (self);
     return true;
 }

@@ -25,9 +25,15 @@ static constexpr int RETRY_PAUSE_MS = 250;
 static constexpr uint64_t RECOVERY_MS = 1000; // A session that lasts this long has overcome the last error
 
 static bool
+s_is_newcomer (const mirror_map_t *map)
+{
+    return map->phase == MIRROR_ARRIVING || map->phase == MIRROR_JOINING;
+}
+
+static bool
 s_holds_changes (const mirror_map_t *map)
 {
-    return map->phase == MIRROR_JOINING || map->phase == MIRROR_FOLLOWING;
+    return s_is_newcomer (map) || map->phase == MIRROR_FOLLOWING;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -90,9 +96,6 @@ s_drop_maps_after_takeover (mirror_session_t *self)
 static bool
 s_admit_maps (mirror_session_t *self)
 {
-    if (self->known == self->count && mirror_now () < self->admits_at)
-        return true;
-    self->known = self->count;
     self->admits_at = mirror_now () + RETRY_PAUSE_MS;
     bool good = true, removes_most;
     for (size_t at = 0; good && at < self->known; at++)
@@ -116,6 +119,10 @@ s_admit_maps (mirror_session_t *self)
     for (size_t at = 0; good && at < self->known; at++)
         if (s_is_candidate (self->maps[at]) && self->maps[at]->is_reserved)
             good = mirror_keep_locks (self) && mirror_map_open (self->maps[at]);
+    //  Such a map has taken over, so the batch cannot be written. The next session continues without it.
+    for (size_t at = 0; good && at < self->known; at++)
+        good = self->maps[at]->phase != MIRROR_ARRIVING
+               || mirror_state_fail_changed (&self->target, self->maps[at]->name);
     return good;
 }
 
@@ -204,7 +211,8 @@ s_receive (mirror_session_t *self, int wait_ms)
         mirror_map_t *map = self->maps[at];
         if (map->phase != MIRROR_WAITING
             && (!mirror_keep_locks (self) || (map->has_news && !s_receive_batch (map))
-                || (mirror_now () - map->saved_at >= SAVE_INTERVAL_MS && !mirror_map_save (map))))
+                || (mirror_map_is_open (map) && mirror_now () - map->saved_at >= SAVE_INTERVAL_MS
+                    && !mirror_map_save (map))))
             return false;
     }
     return !mirror_is_stopping (self) && !self->is_overfull;
@@ -232,13 +240,13 @@ s_begin_batch (mirror_session_t *self)
 {
     bool has_newcomers = false;
     for (size_t at = 0; at < self->known; at++) {
-        while (self->maps[at]->phase == MIRROR_JOINING && zgrid_watch_in_snapshot (self->maps[at]->watch))
+        while (s_is_newcomer (self->maps[at]) && zgrid_watch_in_snapshot (self->maps[at]->watch))
             if (!s_receive (self, WAIT_MS))
                 return false;
     }
     for (size_t at = 0; at < self->known; at++) {
         self->maps[at]->choice.is_part = s_holds_changes (self->maps[at]);
-        has_newcomers |= self->maps[at]->phase == MIRROR_JOINING;
+        has_newcomers |= s_is_newcomer (self->maps[at]);
     }
     if (has_newcomers && !s_run_round (self))
         return false;
@@ -296,23 +304,33 @@ s_end_batch (mirror_session_t *self, uint64_t began_at)
 static bool
 s_await_discovery (mirror_session_t *self)
 {
-    if (!self->config->discovers || self->cut.count == 0)
+    if (!self->config->discovers)
         return true;
-    for (uint64_t number = ++self->wanted_discovery; self->finished_discovery < number;)
+    pthread_mutex_lock (&self->mutex);
+    uint64_t number = ++self->wanted_discovery;
+    pthread_cond_signal (&self->wants_discovery);
+    pthread_mutex_unlock (&self->mutex);
+    while (self->finished_discovery < number)
         if (!s_receive (self, SHORT_WAIT_MS))
             return false;
     return true;
 }
 
 static bool
-s_omits_new_map (const mirror_session_t *self)
+s_watch_new_maps (mirror_session_t *self)
 {
-    for (size_t at = 0; at < self->known; at++)
-        if (self->maps[at]->is_new && s_holds_changes (self->maps[at]) && !self->maps[at]->choice.is_part)
-            return true;
-    return false;
+    for (size_t count = self->count; self->known < count;) {
+        mirror_map_t *map = self->maps[self->known++];
+        //  Without whole transactions, the map gets an ordinary first copy
+        if (!self->divides_transactions && !(mirror_keep_locks (self) && mirror_map_watch_new (map)))
+            return false;
+    }
+    return true;
 }
 
+//  A change may belong to a transaction that has created a map. If a search finds new maps, the batch therefore
+//  begins again with their snapshots, until one finds none. Only then does the target learn of them, because the
+//  source could create further maps in the time that this takes.
 static bool
 s_write_batch (mirror_session_t *self)
 {
@@ -326,12 +344,13 @@ s_write_batch (mirror_session_t *self)
             || (is_whole && !mirror_apply_prepare (self, &is_ready))
             || (is_ready && !s_await_discovery (self)))
             return false;
-        //  The target must know of a new map before it gets a part of a transaction that has created it.
-        if (is_ready && self->config->discovers && !s_admit_maps (self))
-            return false;
-        if (s_omits_new_map (self)) // The next batch has its entries as well as these changes
-            return true;
-        if (is_ready && !mirror_apply_commit (self, &is_done))
+        if (is_ready && self->config->discovers && self->known < self->count) {
+            if (!s_watch_new_maps (self) || !s_begin_batch (self))
+                return false;
+            began_at = mirror_now ();
+        } else if (is_ready
+                   && ((self->config->discovers && !s_admit_maps (self))
+                       || !mirror_apply_commit (self, &is_done)))
             return false;
     }
     return s_end_batch (self, began_at);
@@ -342,6 +361,8 @@ static bool
 s_give_up_holding (mirror_session_t *self)
 {
     self->is_overfull = false;
+    if (!s_admit_maps (self))
+        return false;
     tool_warn (
         self->config->tool,
         "more than %u MiB of changes belong together; the target cannot be promoted until they are copied",
@@ -369,8 +390,11 @@ s_give_up_holding (mirror_session_t *self)
 static bool
 s_advance (mirror_session_t *self, uint64_t *batch_at)
 {
-    if (!s_admit_maps (self))
-        return false;
+    if (self->known < self->count || mirror_now () >= self->admits_at) {
+        self->known = self->count;
+        if (!s_admit_maps (self))
+            return false;
+    }
     bool has_work = self->cut.count > 0;
     for (size_t at = 0; at < self->known; at++) {
         has_work |= self->maps[at]->phase == MIRROR_JOINING;
@@ -448,7 +472,7 @@ s_run_session (mirror_session_t *self, int *reported)
     //  If either of these fails, the next mirror repeats a few changes or waits for the leases to end
     bool has_stopped = self->error.status == ZGRID_OK;
     for (size_t at = 0; self->error.status == ZGRID_OK && at < self->known; at++)
-        if (self->maps[at]->phase != MIRROR_WAITING)
+        if (mirror_map_is_open (self->maps[at]))
             (void) mirror_map_save (self->maps[at]);
     if (has_stopped || self->error.status == ZGRID_LOCKED)
         mirror_unlock_all (self);
@@ -486,6 +510,11 @@ mirror_session_new (const mirror_config_t *config)
     self->config = config;
     self->cut.secret = &self->target.secret;
     pthread_mutex_init (&self->mutex, nullptr);
+    pthread_condattr_t attributes;
+    pthread_condattr_init (&attributes);
+    pthread_condattr_setclock (&attributes, CLOCK_MONOTONIC);
+    pthread_cond_init (&self->wants_discovery, &attributes);
+    pthread_condattr_destroy (&attributes);
     return self;
 }
 
@@ -524,6 +553,7 @@ mirror_session_destroy (mirror_session_t **self_p)
     zgrid_client_destroy (&self->source);
     zgrid_client_destroy (&self->target_client);
     copy_batch_clear (&self->batch);
+    pthread_cond_destroy (&self->wants_discovery);
     pthread_mutex_destroy (&self->mutex);
     free (self);
     *self_p = nullptr;
@@ -598,6 +628,17 @@ mirror_session_wanted_discovery (const mirror_session_t *self)
 {
     uint64_t wanted = self->wanted_discovery;
     return wanted > self->finished_discovery ? wanted : 0;
+}
+
+void
+mirror_session_await_wanted_discovery (mirror_session_t *self, unsigned timeout_ms)
+{
+    uint64_t end = mirror_now () + timeout_ms;
+    const struct timespec deadline = { (time_t) (end / 1000), (long) (end % 1000) * 1000000 };
+    pthread_mutex_lock (&self->mutex);
+    if (!mirror_session_wanted_discovery (self))
+        pthread_cond_timedwait (&self->wants_discovery, &self->mutex, &deadline);
+    pthread_mutex_unlock (&self->mutex);
 }
 
 void

@@ -63,6 +63,9 @@ uint64_t
 mirror_session_wanted_discovery (const mirror_session_t *self);
 void
 mirror_session_end_discovery (mirror_session_t *self, uint64_t number);
+//  Returns as soon as the thread waits for a search, or after the timeout.
+void
+mirror_session_await_wanted_discovery (mirror_session_t *self, unsigned timeout_ms);
 
 //  Connects to one of the clusters. `role` is "source" or "target".
 [[nodiscard]] bool
