@@ -82,14 +82,14 @@ s_add_map (mirror_t *self, const char *name)
     return true;
 }
 
-//  Adds the source's maps. Without `has_answered`, a source that does not answer is an error.
+//  Adds the source's maps. Without `has_answered`, a source that cannot list all of them is an error.
 static bool
 s_discover_maps (mirror_t *self, bool *has_answered)
 {
     int status;
     json_auto_t *tree = cluster_fetch_current (self->tool->client, self->tool->map, &status);
     if (has_answered)
-        *has_answered = tree;
+        *has_answered = false;
     if (!tree)
         return (has_answered && status != ZGRID_DENIED)
                || copy_fail (
@@ -97,8 +97,15 @@ s_discover_maps (mirror_t *self, bool *has_answered)
                    "cannot list the source's maps: %s; name the maps after the target, or grant this "
                    "user the monitor permission",
                    zgrid_client_error (self->tool->client));
-    json_t *list = map_list (self->tool, tree, NULL);
-    bool good = true;
+    bool is_complete;
+    json_t *list = map_list (self->tool, tree, &is_complete);
+    bool good = is_complete || has_answered
+                || copy_fail (
+                    &self->error, ZGRID_UNAVAILABLE,
+                    "cannot list the source's maps, because a member or partition is unavailable; check "
+                    "the source with `zgrid status`, or name the maps after the target");
+    if (has_answered)
+        *has_answered = is_complete;
     JSON_EACH (map, list) {
         const char *name = json_string_value (json_object_get (map, "name"));
         if (!name || strcmp (name, MIRROR_STATE_MAP) == 0 || strcmp (name, WIRE_INTENT_MAP) == 0
