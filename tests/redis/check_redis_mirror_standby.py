@@ -18,6 +18,7 @@ from servers import check, say
 from wire import request
 
 ACCOUNTS = [b"account:%d" % number for number in range(12)]
+PARTS = 900
 
 
 def promote(target, *words):
@@ -143,9 +144,10 @@ def keeps_transactions_whole(source, target):
                     follow(mirror, bank, grid)
         target.tool("map", "set", bank.cash, "max_entries", "2", "policy", "lru", "--yes")
         promote(target, *bank.maps).ends(1, "MISMATCH", "would evict keys")
+        Tool("-s", target.endpoint, "--key", target.key, "promote", *bank.maps).ends(5, "DENIED", bank.cash, "monitor")
         target.tool("map", "set", bank.cash, "max_entries", "0")
         promote(target, bank.cash, bank.log).ends(1, "MISMATCH", "together with map " + bank.loans)
-        promote(target, *bank.maps).ends(0)
+        Tool("-s", target.endpoint, "--key", target.key, "promote", *bank.maps).ends(0)
         bank.check_balance(grid)
 
 
@@ -181,27 +183,64 @@ def keeps_the_expiry_of_leased_jobs(source, target):
         check(jobs == list(range(6)), jobs)
 
 
-def stays_whole_while_maps_are_created(source, target):
-    """It has to run first, because it mirrors all maps."""
-    def write(url):
-        with zgrid.connect(url) as origin:
-            for number in itertools.takewhile(lambda _: not stopped.wait(0.01), itertools.count()):
-                origin.transact(lambda tx: [tx.map(name).add("count", 1) for name in ("total", "part%d" % (number // 40))])
-    stopped, writer = threading.Event(), threading.Thread(target=write, args=(source.url,))
+@contextlib.contextmanager
+def creating_maps(source, per_map):
+    """Each transaction counts in the map `total`, and in a map that is replaced after `per_map` transactions."""
+    def write():
+        with zgrid.connect(source.url) as origin:
+            for number in itertools.takewhile(lambda _: not stopped.wait(0.02), range(PARTS * per_map)):
+                origin.transact(lambda tx: [tx.map(name).add("count", 1) for name in ("total", "part%d" % (number // per_map))])
+    stopped, writer = threading.Event(), threading.Thread(target=write)
+    writer.start()
+    try:
+        yield writer
+    finally:
+        stopped.set()
+        writer.join()
+
+
+@contextlib.contextmanager
+def mirroring_all_maps(source, target):
     source.send([("DM.PUT", "total", "count", 0)])
-    with zgrid.connect(target.url) as grid:
-        with Mirror(source, target) as mirror:
-            mirror.until("the first copy is complete", lambda: is_following(mirror))
-            writer.start()
-            try:
-                mirror.until("a second map joins", lambda: "part1" in grid.map("zgrid.mirror", codec="bytes"))
-                mirror.process.kill()
-            finally:
-                stopped.set()
-                writer.join()
+    with zgrid.connect(target.url) as grid, Mirror(source, target) as mirror:
+        mirror.until("the first copy is complete", lambda: is_following(mirror))
+        yield mirror, grid
+
+
+def check_whole_and_writable(grid):
+    parts = sum(int(grid.map("part%d" % number).get("count", 0)) for number in range(PARTS))
+    check(parts == int(grid.map("total")["count"]), "the new maps have parts of transactions")
+    check("mirrored" not in grid.request("HELLO", "default").value, "a map is still read-only")
+
+
+def stays_whole_while_maps_are_created(source, target):
+    with mirroring_all_maps(source, target) as (mirror, grid):
+        with creating_maps(source, 20):
+            mirror.until("a second map joins", lambda: "part1" in grid.map("zgrid.mirror", codec="bytes"))
+            mirror.process.kill()
         promote(target).ends(0)
-        parts = sum(int(grid.map("part%d" % number).get("count", 0)) for number in range(100))
-        check(parts == int(grid.map("total")["count"]), "the new maps have parts of transactions")
+        check_whole_and_writable(grid)
+
+
+def advances_and_is_promoted_while_maps_are_created(source, target):
+    with mirroring_all_maps(source, target) as (mirror, grid):
+        with creating_maps(source, 5) as writer:
+            for _ in range(2):
+                before = grid.map("total")["count"]
+                mirror.until("an existing map advances", lambda: grid.map("total")["count"] != before)
+            check(writer.is_alive(), "the mirror has waited until no more maps were created")
+            promote(target).ends(0)
+            mirror.ends(0)
+        check_whole_and_writable(grid)
+
+
+def adds_no_map_after_a_promotion(source, target):
+    with mirroring_all_maps(source, target) as (mirror, grid):
+        with mirror.paused():
+            source.send([("DM.PUT", "part0", "count", 1), ("DM.PUT", "total", "count", 1)])
+            promote(target).ends(0)
+        mirror.ends(0)
+        check_whole_and_writable(grid)
 
 
 def writes_a_small_batch_at_once(source, target):
@@ -236,14 +275,20 @@ def completes_a_journal(source, target):
         check(not [key for key in grid.map("zgrid.mirror", codec="bytes").keys() if "jrnl" in key], "a journal is left")
 
 
-def scenario():
+def run(*tests):
     with tempfile.TemporaryDirectory() as directory, Side(directory, "source", ["read:*", "monitor"]) as source, \
             Side(directory, "target", ["read,write:*", "lock:zgrid.mirror"], "--set", "limits.value_max=100000") as target:
-        for test in (stays_whole_while_maps_are_created, rejects_other_writers, keeps_transactions_whole,
-                     notices_a_map_that_was_left_behind, keeps_the_expiry_of_leased_jobs, writes_a_small_batch_at_once,
-                     completes_a_journal):
+        for test in tests:
             say(test.__name__)
             test(source, target)
+
+
+def scenario():
+    # A test that mirrors all maps needs empty nodes
+    run(adds_no_map_after_a_promotion)
+    run(advances_and_is_promoted_while_maps_are_created)
+    run(stays_whole_while_maps_are_created, rejects_other_writers, keeps_transactions_whole, notices_a_map_that_was_left_behind,
+        keeps_the_expiry_of_leased_jobs, writes_a_small_batch_at_once, completes_a_journal)
 
 
 servers.cluster.main("mirror_standby", scenario)

@@ -79,23 +79,43 @@ node_info_random (uint8_t random[SESSION_RANDOM])
     return getrandom (random, SESSION_RANDOM, 0) == SESSION_RANDOM;
 }
 
-//  Adds a field to `fields` that lists the mirrored or the protected maps that the user may write. Returns
-//  false, and adds nothing, if there are none.
 static bool
-s_list_maps (const view_t *view, const user_t *user, bool lists_mirrored, buf_t *fields)
+s_is_protected (const view_t *, const map_settings_t *map)
+{
+    return map->protected;
+}
+
+static bool
+s_is_mirrored (const view_t *, const map_settings_t *map)
+{
+    return map->mirrored;
+}
+
+//  The limits of such a map are suspended, so it may evict when it is promoted.
+static bool
+s_is_limited_mirror (const view_t *view, const map_settings_t *map)
+{
+    map_policy_t policy = map->policy == MAP_POLICY_NODE ? view_policy (view) : (map_policy_t) map->policy;
+    return map->mirrored && (map->max_entries || map->max_bytes) && policy != MAP_POLICY_NONE;
+}
+
+//  Adds a field to `fields` that lists the matching maps that the user may write. Returns false, and adds
+//  nothing, if there are none.
+static bool
+s_list_maps (const view_t *view, const user_t *user, const char *field,
+             bool (*matches) (const view_t *, const map_settings_t *), buf_t *fields)
 {
     buf_t names = BUF_INIT;
     uint32_t count = 0;
     for (uint32_t at = 0; view && at < view->maps_count; at++) {
         const map_settings_t *map = &view->maps[at];
-        if ((lists_mirrored ? map->mirrored : map->protected)
-            && (!user || users_may (user, RIGHT_WRITE, bytes_str (map->name)))) {
+        if (matches (view, map) && (!user || users_may (user, RIGHT_WRITE, bytes_str (map->name)))) {
             wire_add_text (&names, map->name);
             count++;
         }
     }
     if (count) {
-        wire_add_text (fields, lists_mirrored ? "mirrored" : "protected");
+        wire_add_text (fields, field);
         wire_add_array (fields, count);
         buf_add (fields, names.data, names.size);
     }
@@ -119,8 +139,9 @@ node_info_hello (const node_info_t *info, const request_t *request, const uint8_
                  const user_t *user, const view_t *view, uint64_t wall, bool is_proxied, buf_t *out)
 {
     buf_t tree = BUF_INIT, rights = BUF_INIT, names = BUF_INIT;
-    uint32_t lists = s_list_maps (view, user, false, &names);
-    lists += s_list_maps (view, user, true, &names);
+    uint32_t lists = s_list_maps (view, user, "protected", s_is_protected, &names);
+    lists += s_list_maps (view, user, "mirrored", s_is_mirrored, &names);
+    lists += s_list_maps (view, user, "mirrored_with_limits", s_is_limited_mirror, &names);
     bool has_clock = s_wants_send_times (view);
     wire_add_map (&tree, info->pairs + 1 + (session ? 1 : 0) + (user ? 2 : 0) + info->is_isolated + is_proxied
                              + lists + has_clock);

@@ -326,28 +326,50 @@ s_check_groups (s_takeover_t *self, const char *const *maps, size_t count)
     return true;
 }
 
-//  A map's limits evict as soon as it has taken over. Reading them needs the monitor permission.
+static bool
+s_check_map_limits (s_takeover_t *self, const char *map)
+{
+    tool_t tool = *self->tool;
+    tool.client = self->target->client;
+    int status;
+    bool is_due = false;
+    json_auto_t *cluster = cluster_fetch_current (tool.client, map, &status);
+    if (cluster)
+        status = map_impact_is_due_to_evict (&tool, cluster, map, &is_due);
+    if (status == ZGRID_OK && !is_due)
+        return true;
+    if (self->demand == MIRROR_AS_IT_IS) {
+        tool_warn (self->tool,
+                   is_due ? "map %s will evict keys, because it exceeds its limits"
+                          : "map %s may evict keys, because its limits could not be checked",
+                   map);
+        self->lacks_data = true;
+        return true;
+    }
+    if (is_due)
+        return copy_fail (self->target->error, ZGRID_MISMATCH,
+                          "nothing has taken over, because map %s exceeds its limits in the target and would "
+                          "evict keys; raise them with `zgrid map set`, or run `zgrid promote "
+                          "--accept-data-loss` there",
+                          map);
+    return copy_fail (self->target->error, status,
+                      "nothing has taken over, because map %s has limits in the target that could not be "
+                      "checked, so it might evict keys; %s, or run `zgrid promote --accept-data-loss` there",
+                      map,
+                      status == ZGRID_DENIED ? "use a key that has the monitor permission in the target"
+                                             : "check the target with `zgrid status`");
+}
+
+//  A map's limits evict as soon as it has taken over. Only maps that have some need the monitor permission.
 static bool
 s_check_limits (s_takeover_t *self, const char *const *maps, size_t count)
 {
-    tool_t tool = *self->tool;
-    int status;
-    tool.client = self->target->client;
-    json_auto_t *cluster = count ? cluster_fetch_current (tool.client, maps[0], &status) : nullptr;
-    for (size_t at = 0; cluster && at < count; at++) {
-        if (!map_impact_is_due_to_evict (&tool, cluster, maps[at])
-            || !removal_is_mirrored (tool.client, maps[at]))
-            continue;
-        if (self->demand != MIRROR_AS_IT_IS)
-            return copy_fail (self->target->error, ZGRID_MISMATCH,
-                              "nothing has taken over, because map %s exceeds its limits in the target and "
-                              "would evict keys; raise them with `zgrid map set`, or run `zgrid promote "
-                              "--accept-data-loss` there",
-                              maps[at]);
-        tool_warn (self->tool, "map %s will evict keys, because it exceeds its limits", maps[at]);
-        self->lacks_data = true;
-    }
-    return true;
+    json_auto_t *hello = mirror_state_hello (self->target);
+    bool good = hello;
+    for (size_t at = 0; good && at < count; at++)
+        good = !mirror_state_lists (hello, "mirrored_with_limits", maps[at])
+               || s_check_map_limits (self, maps[at]);
+    return good;
 }
 
 static bool

@@ -187,21 +187,24 @@ map_impact_announce (const tool_t *tool, json_t *cluster, const char *map, const
     return removes_most;
 }
 
-bool
-map_impact_is_due_to_evict (const tool_t *tool, json_t *cluster, const char *map)
+int
+map_impact_is_due_to_evict (const tool_t *tool, json_t *cluster, const char *map, bool *is_due)
 {
     map_settings_t settings = { .name = "" };
     s_impact_t self = { .tool = tool, .cluster = cluster, .map = map, .after = &settings };
     uint64_t bytes = 0;
+    *is_due = false;
     JSON_EACH (declared, json_object_get (cluster, "maps"))
         if (strcmp (cluster_text (declared, "name"), map) == 0)
             settings = map_settings_of (declared);
-    if (!(settings.max_entries || settings.max_bytes) || s_count_entries (&self) != ZGRID_OK
-        || !self.removable)
-        return false;
-    (void) s_read_bytes (&self, &bytes); // A part of the size is a lower bound
+    int status = s_count_entries (&self);
+    if (status != ZGRID_OK || !self.removable)
+        return status;
+    if (settings.max_bytes && !s_read_bytes (&self, &bytes))
+        return ZGRID_UNAVAILABLE;
     uint64_t entry_bytes = slab_block_size (entry_size_for (0, bytes / self.entries));
-    return (map_change_excess (&settings, MAP_SETTING_max_entries, self.entries, entry_bytes)
-            || map_change_excess (&settings, MAP_SETTING_max_bytes, self.entries, entry_bytes))
-           && s_policy (&self) != MAP_POLICY_NONE;
+    *is_due = (map_change_excess (&settings, MAP_SETTING_max_entries, self.entries, entry_bytes)
+               || map_change_excess (&settings, MAP_SETTING_max_bytes, self.entries, entry_bytes))
+              && s_policy (&self) != MAP_POLICY_NONE;
+    return ZGRID_OK;
 }

@@ -12,8 +12,9 @@ bool
 map_impact_announce (const tool_t *tool, json_t *cluster, const char *map, const map_settings_t *before,
                      const map_settings_t *after);
 
-//  Returns true if the map exceeds a limit and has a policy that evicts, as a mirrored map may.
-bool
-map_impact_is_due_to_evict (const tool_t *tool, json_t *cluster, const char *map);
+//  Finds out whether the map exceeds a limit and has a policy that evicts, as a mirrored map may. Returns the
+//  status.
+[[nodiscard]] int
+map_impact_is_due_to_evict (const tool_t *tool, json_t *cluster, const char *map, bool *is_due);
 
 #endif
