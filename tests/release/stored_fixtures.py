@@ -294,6 +294,7 @@ def open_mirror(fixture: Fixture, has_source: bool = False) -> None:
             source.serve("--adopt")
             with source.store() as store:
                 store.ask("PUT", b"later", b"v", "work")
+            target.zgrid("upgrade", "finish")
             source.zgrid("mirror", target.endpoints.replace("tcp", "zgrid"), "--finish")
         else:
             target.zgrid("promote")

@@ -14,6 +14,7 @@
 #include "cmd/zgrid/command_line/removal.h"
 #include "cmd/zgrid/command_line/server.h"
 #include "host/clocks.h"
+#include "protocol/feature.h"
 #include "protocol/wire.h"
 #include "metrics_server.h"
 #include "mirror_finish.h"
@@ -302,6 +303,15 @@ s_configure (mirror_t *self)
     return (self->seen && self->ap_maps && self->session) || copy_out_of_memory (&self->error);
 }
 
+static bool
+s_check_level (mirror_t *self)
+{
+    return !s_options.finish || self->target.level >= FEATURE_MIRRORED_MAPS
+           || copy_fail (&self->error, ZGRID_MISMATCH,
+                         "the target cannot reject other writers yet, so it may differ from the source; run "
+                         "`zgrid upgrade finish` there, restart the mirror, and then run this command again");
+}
+
 //  Checks everything that can be checked before the first write.
 static bool
 s_prepare (mirror_t *self)
@@ -315,7 +325,7 @@ s_prepare (mirror_t *self)
                     || copy_fail (&self->error, ZGRID_MALFORMED,
                                   "the source and the target are the same cluster; name the source with "
                                   "--server, and the target after `mirror`"))
-                && s_choose_maps (self, &self->target);
+                && s_check_level (self) && s_choose_maps (self, &self->target);
     bool removes_most;
     return good && mirror_session_check (self->session, &removes_most, &self->error)
            && (!removes_most || removal_count_down (s_options.yes, NULL, NULL));

@@ -16,7 +16,6 @@
 #include "mirror_flaws.h"
 #include "mirror_group.h"
 #include "mirror_jobs.h"
-#include "mirror_leases.h"
 #include "mirror_commit.h"
 #include "mirror_state.h"
 #include "protocol/feature.h"
@@ -147,36 +146,13 @@ s_watch_source (const s_probe_t *probes, copy_error_t *error, const char *const 
     return true;
 }
 
-//  Copies the leases that the watches have not reported. Taking or returning a job changes its queue, so they
-//  are valid if the watches are still quiet afterward. A map that has been taken over must not get its jobs a
-//  second time.
-static bool
-s_copy_leases (const s_probe_t *probes, zgrid_client_t *source, copy_target_t *target,
-               const char *const *maps, size_t count, const char **waits_for)
-{
-    const char **unfinished = calloc (count, sizeof *unfinished);
-    size_t found = 0;
-    if (!unfinished)
-        return copy_out_of_memory (target->error);
-    for (size_t at = 0; at < count; at++)
-        if (!probes[at].is_finished && !mirror_jobs_are_reported (target, maps[at]))
-            unfinished[found++] = maps[at];
-    copy_batch_t leases = { 0 };
-    bool good = found == 0
-                || (mirror_leases_read (source, target, unfinished, found, &leases)
-                    && s_watch_source (probes, target->error, maps, count, waits_for));
-    for (size_t at = 0; good && !*waits_for && at < found; at++)
-        good = mirror_jobs_forget (target, unfinished[at]);
-    good = good && (*waits_for || mirror_jobs_write (target, &leases, true));
-    copy_batch_clear (&leases);
-    free (unfinished);
-    return good;
-}
-
 static bool
 s_examine (s_probe_t *probes, zgrid_client_t *source, copy_target_t *target, const char *const *maps,
            size_t count, const char **waits_for)
 {
+    //  A mirror resets the cursor before it makes a map read-only, so this has to be read first.
+    json_auto_t *hello = mirror_state_hello (target);
+    target->error->status = ZGRID_OK; // Without a reply the maps wait, and the mirror's thread reports why
     for (size_t at = 0; !*waits_for && at < count; at++) {
         s_open_probe (&probes[at], source, target, maps[at]);
         if (probes[at].was_promoted)
@@ -184,7 +160,8 @@ s_examine (s_probe_t *probes, zgrid_client_t *source, copy_target_t *target, con
                               "map %s was taken over with `zgrid promote`, so it cannot be compared with the "
                               "source any more",
                               maps[at]);
-        if (!probes[at].watch || !s_count (target->client, maps[at], true, &probes[at].found))
+        if (!probes[at].watch || !(probes[at].is_finished || mirror_state_lists (hello, "mirrored", maps[at]))
+            || !s_count (target->client, maps[at], true, &probes[at].found))
             *waits_for = maps[at];
     }
     if (!s_watch_source (probes, target->error, maps, count, waits_for))
@@ -194,7 +171,7 @@ s_examine (s_probe_t *probes, zgrid_client_t *source, copy_target_t *target, con
         if (!probes[at].is_finished
             && !s_compare_counts (source, target, maps[at], probes[at].found, waits_for))
             return false;
-    return *waits_for || count == 0 || s_copy_leases (probes, source, target, maps, count, waits_for);
+    return true;
 }
 
 bool

@@ -58,9 +58,10 @@ s_expiry (uint64_t wall)
     return wall ? copy_expiry (MAX (left, 0), clocks_ms (CLOCK_MONOTONIC)) : 0;
 }
 
-bool
-mirror_jobs_add (copy_batch_t *leases, const char *map, bytes_t receipt, uint64_t version,
-                 const job_lease_t *lease, uint64_t value_max)
+//  `version` is that of the lease's TAKE.
+static bool
+s_add_lease (copy_batch_t *leases, const char *map, bytes_t receipt, uint64_t version,
+             const job_lease_t *lease, uint64_t value_max)
 {
     s_key_t key;
     buf_t value = BUF_INIT;
@@ -98,11 +99,12 @@ mirror_jobs_add_change (copy_batch_t *leases, const char *map, const zgrid_chang
     lease.command = (uint8_t) (command - collection_commands);
     lease.element = bytes_of (jobs.at, (size_t) (jobs.end - jobs.at));
     uint64_t taken = (uint64_t) tree_number (note, "taken");
-    return mirror_jobs_add (leases, map, receipt, taken ? taken : change->version, &lease, value_max);
+    return s_add_lease (leases, map, receipt, taken ? taken : change->version, &lease, value_max);
 }
 
-bool
-mirror_jobs_write (copy_target_t *target, const copy_batch_t *leases, bool present)
+//  Writes either the present or the absent entries of a deduplicated batch.
+static bool
+s_write_leases (copy_target_t *target, const copy_batch_t *leases, bool present)
 {
     for (uint32_t at = 0; at < leases->count; at++) {
         copy_entry_t entry = copy_batch_get (leases, at);
@@ -155,7 +157,7 @@ mirror_jobs_forget (copy_target_t *target, const char *map)
 {
     s_search_t search = { target, .map = map };
     bool good = target_scan (target, MIRROR_STATE_MAP, false, s_collect, &search)
-                && mirror_jobs_write (target, &search.jobs, false);
+                && s_write_leases (target, &search.jobs, false);
     copy_batch_clear (&search.jobs);
     return good;
 }
@@ -334,7 +336,7 @@ s_return_some (copy_target_t *target, const char *map, const s_job_t **next, con
     bool good = target_execute_all (target, map, added);
     for (size_t at = 0; at < count; at++)
         good &= s_check_move (target, map, moves[at], zgrid_pipeline_entry (target->pipeline, at), &refused);
-    good &= mirror_jobs_write (target, &refused, true);
+    good &= s_write_leases (target, &refused, true);
     copy_batch_clear (&refused);
     return good;
 }

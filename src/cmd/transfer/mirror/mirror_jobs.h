@@ -18,18 +18,11 @@
 bool
 mirror_jobs_is_key (bytes_t key);
 
-//  Adds the entry for a lease. `version` is that of its TAKE. Returns false if out of memory.
-bool
-mirror_jobs_add (copy_batch_t *leases, const char *map, bytes_t receipt, uint64_t version,
-                 const job_lease_t *lease, uint64_t value_max);
-//  The same for a change of kind "lease". The entry is absent if the lease has ended.
+//  Adds the entry for a change of kind "lease", which is absent if the lease has ended. Returns false if out of
+//  memory.
 bool
 mirror_jobs_add_change (copy_batch_t *leases, const char *map, const zgrid_change_t *change,
                         uint64_t value_max);
-
-//  Writes either the present or the absent entries of a deduplicated batch.
-bool
-mirror_jobs_write (copy_target_t *target, const copy_batch_t *leases, bool present);
 
 //  Records that a map's copy includes all leases, because it begins with a snapshot that reports them.
 bool

@@ -89,8 +89,9 @@ s_warn_of_levels (mirror_session_t *session)
                    "fail; run `zgrid upgrade finish` in the source, and then restart "
                    "this mirror");
     if (!s_can_guard (session))
-        tool_warn (session->config->tool, "the target cannot reject other writers yet; run `zgrid upgrade "
-                                          "finish` there, and then restart this mirror");
+        tool_warn (session->config->tool,
+                   "the target cannot reject other writers yet, so --finish would fail; run `zgrid upgrade "
+                   "finish` there, and then restart this mirror");
 }
 
 //  `--replace` confirms the source that the user has seen. If that has since lost its data, the target may
@@ -368,6 +369,25 @@ s_check_new_source (mirror_map_t *self)
                self->name, self->name);
 }
 
+//  A copy that has accepted other writers may differ from the source, so it cannot be resumed. That applies to
+//  copies from before the target's upgrade. If the target still cannot reject writers, a new one would not help.
+static bool
+s_drop_unguarded_cursor (mirror_map_t *self)
+{
+    mirror_session_t *session = self->session;
+    json_auto_t *hello = mirror_state_hello (&session->target);
+    if (!hello || !s_can_guard (session) || mirror_state_lists (hello, "mirrored", self->name))
+        return hello;
+    if (!self->is_checked)
+        tool_warn (
+            session->config->tool,
+            "map %s has accepted other writers in the target, so it is copied again; stop any mirror of it "
+            "that was started before `zgrid upgrade finish`, or with an older tool",
+            self->name);
+    zgrid_watch_destroy (&self->watch);
+    return mirror_map_set_cursor (self, &self->saved, bytes_str (""));
+}
+
 //  Resumes at the saved cursor if that is possible, and otherwise opens a watch with a snapshot.
 static bool
 s_open_watch (mirror_map_t *self, bool *resumed)
@@ -376,7 +396,9 @@ s_open_watch (mirror_map_t *self, bool *resumed)
     zgrid_watch_options_t options = mirror_watch_options (s_text (&self->saved));
     int status = options.cursor ? zgrid_watch_new (&self->watch, session->source, self->name, &options)
                                 : ZGRID_CURSOR_EXPIRED;
-    *resumed = status == ZGRID_OK;
+    if (status == ZGRID_OK && !s_drop_unguarded_cursor (self))
+        return false;
+    *resumed = self->watch;
     bool foreign = status == ZGRID_CLUSTER_MISMATCH || status == ZGRID_MALFORMED;
     //  If the source has restarted without its data, the target may hold the only copy
     if (foreign && !session->config->replace)
@@ -386,7 +408,7 @@ s_open_watch (mirror_map_t *self, bool *resumed)
                           self->name);
     if (foreign && !s_check_new_source (self))
         return false;
-    if (foreign || status == ZGRID_CURSOR_EXPIRED) {
+    if (foreign || status == ZGRID_CURSOR_EXPIRED || (status == ZGRID_OK && !*resumed)) {
         options = mirror_watch_options ("");
         status = zgrid_watch_new (&self->watch, session->source, self->name, &options);
     }
