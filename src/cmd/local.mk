@@ -37,7 +37,7 @@ zgrid_SOURCES = \
     src/cmd/transfer/source_role.c src/cmd/transfer/source_tracking.c src/cmd/transfer/target.c \
     src/cmd/transfer/target_write.c \
     src/cmd/transfer/mirror/metrics_server.c src/cmd/transfer/mirror/mirror.c src/cmd/transfer/mirror/mirror_finish.c \
-    src/cmd/transfer/mirror/mirror_jobs.c src/cmd/transfer/mirror/mirror_map.c \
+    src/cmd/transfer/mirror/mirror_jobs.c src/cmd/transfer/mirror/mirror_map.c src/cmd/transfer/mirror/mirror_old_hashes.c \
     src/cmd/transfer/mirror/mirror_apply.c src/cmd/transfer/mirror/mirror_commit.c src/cmd/transfer/mirror/mirror_locks.c \
     src/cmd/transfer/mirror/mirror_group.c \
     src/cmd/transfer/mirror/mirror_flaws.c src/cmd/transfer/mirror/mirror_session.c src/cmd/transfer/mirror/mirror_state.c \

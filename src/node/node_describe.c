@@ -62,8 +62,9 @@ node_describe_hello (void *arg, const view_t *view, buf_t *out)
     wire_add_named_uint (out, "gateway_databases", settings_uint (settings, SETTING_gateway_databases));
     wire_add_named_uint (out, "bye", 1);
     wire_add_named_uint (out, "level", view->level);
+    wire_add_named_uint (out, "converting", view->hash_sweep != 0);
     wire_add_named_text (out, "cluster_name", view->name);
-    return 19;
+    return 20;
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -4,15 +4,17 @@ cluster without persistence, and a mirror. Clients also get the same errors from
 
 SPDX-License-Identifier: MPL-2.0
 """
+import contextlib
 import os
 import subprocess
 import tempfile
+from collections.abc import Iterator
 
 from releases import PREVIOUS, Error, build_previous, current_level, run
 import samples
 from deployment import NAMES, Deployment, compare, fill
 from fixture_servers import Servers
-from samples import HOUR, SAMPLES, Source
+from samples import HOUR, SAMPLES, Hashes, Source
 from cluster import BUILD, Cluster, check, main, say, wait
 
 OLD = build_previous()
@@ -106,6 +108,70 @@ def try_mirror(scratch: str) -> None:
             check(found == jobs, "the target has the jobs %.300r" % found)
 
 
+def start_old_directory(servers: Servers) -> None:
+    """Leaves the current release running at the previous format level."""
+    servers.program = OLD
+    servers.serve()
+    servers.kill_all()
+    servers.program = BUILD
+    servers.serve()
+
+
+@contextlib.contextmanager
+def mirroring(source: Servers, target: Servers) -> Iterator[list[str]]:
+    """Runs a mirror of the default map, and yields its command."""
+    words = ["mirror", target.endpoints.replace("tcp", "zgrid"), "default"]
+    with subprocess.Popen([os.path.join(BUILD, "zgrid"), "-s", source.endpoints, *words]) as process:
+        try:
+            yield words
+        finally:
+            process.terminate()
+
+
+def try_mirror_to_old_level(scratch: str) -> None:
+    """Such a target accepts stray writes, which must not survive the switch-over. It would also take some strings for hashes."""
+    with Servers(None) as source, Servers(os.path.join(scratch, "old-target")) as target:
+        source.serve()
+        start_old_directory(target)
+        with source.wire() as origin, target.wire() as copy:
+            origin.value("SET", "limit", 500)
+            with mirroring(source, target) as mirror:
+                wait("the copy is complete", lambda: copy.value("GET", "limit") == b"500"
+                     and not copy.value("DM.GET", "zgrid.mirror", "default").startswith(b"copying"), 60)
+            copy.value("MSET", "limit", 1, "stray", 1)
+            source.zgrid(*mirror, "--finish", code=1)
+            origin.value("SET", "lookalike", Hashes.LOOKALIKE)
+            source.zgrid(*mirror, code=1)
+            target.zgrid("upgrade", "finish")
+            source.zgrid(*mirror, "--finish")
+            found = copy.value("MGET", "limit", "stray", "lookalike")
+            check(found == [b"500", None, Hashes.LOOKALIKE], "the target has %r" % found)
+
+
+def try_mirror_of_old_hashes(scratch: str) -> None:
+    """They arrive as hashes, in the first copy and as changes, while the source is upgraded."""
+    with Servers(os.path.join(scratch, "old-source")) as source, Servers(None) as target:
+        start_old_directory(source)
+        target.serve()
+        with source.wire() as origin, target.wire() as copy:
+            def await_hash(key: str, *fields: bytes) -> None:
+                wait(key + " arrives as a hash", lambda: copy.value("HMGET", key, "n", "added") == list(fields), 60)
+
+            origin.value("SET", "first", Hashes.LOOKALIKE, "EX", 5000)
+            with mirroring(source, target) as mirror:
+                await_hash("first", b"v", None)
+                origin.value("SET", "second", Hashes.LOOKALIKE)
+                await_hash("second", b"v", None)
+                origin.value("HSET", "second", "added", "1")
+                await_hash("second", b"v", b"1")
+                source.zgrid("upgrade", "finish")
+                origin.value("SET", "string", Hashes.LOOKALIKE)
+                source.zgrid(*mirror, "--finish")
+            await_hash("first", b"v", None)
+            check(copy.value("TTL", "first") > 0, "the hash has lost its TTL")
+            check(copy.value("GET", "string") == Hashes.LOOKALIKE, "a string has become a hash")
+
+
 def send(wire, tag, words):
     return wire.value(words[0], "{%d}%s" % (tag, words[1]), *words[2:])
 
@@ -155,7 +221,7 @@ def try_errors(scratch: str) -> None:
 def scenario() -> None:
     try_without_persistence()
     with tempfile.TemporaryDirectory(prefix="zgrid-release-") as scratch:
-        for step in try_standalone, try_mirror, try_errors:
+        for step in try_standalone, try_mirror, try_mirror_to_old_level, try_mirror_of_old_hashes, try_errors:
             step(scratch)
             say(step.__name__)
 

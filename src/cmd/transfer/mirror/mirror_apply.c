@@ -100,9 +100,8 @@ s_planned_entry (const mirror_map_t *map, uint32_t position, copy_entry_t *entry
                 && copy_batch_find (&map->failed, entry->key) != KEY_INDEX_NONE);
 }
 
-//  Leaves out the keys that have to be read.
 static bool
-s_make_steps (mirror_map_t *map)
+s_add_planned_steps (mirror_map_t *map, mirror_old_hashes_t *old_hashes)
 {
     copy_target_t *target = &map->session->target;
     for (uint32_t at = 0; at < map->plan.count; at++) {
@@ -115,10 +114,23 @@ s_make_steps (mirror_map_t *map)
             buf_add (&map->steps, read->steps.data, read->steps.size);
         if (read && entry.version == read->state.version)
             continue;
-        if (!s_check_storable (map, &entry, nullptr))
+        if (!mirror_convert_old_hash (map, old_hashes, &entry) || !s_check_storable (map, &entry, nullptr))
             return false;
         mirror_step_add_split (&map->steps, &entry, map->plan.bytes_max / 4);
     }
+    return true;
+}
+
+//  Leaves out the keys that have to be read.
+static bool
+s_make_steps (mirror_map_t *map)
+{
+    copy_target_t *target = &map->session->target;
+    mirror_old_hashes_t old_hashes = { .has_asked = false };
+    bool is_planned = s_add_planned_steps (map, &old_hashes);
+    buf_clear (&old_hashes.elements);
+    if (!is_planned)
+        return false;
     bool good = copy_batch_deduplicate (&map->leases, &target->secret);
     for (uint32_t at = 0; good && at < map->leases.count; at++)
         mirror_step_add (&map->steps,

@@ -187,6 +187,19 @@ mirror_map_set_cursor (mirror_map_t *self, buf_t *cursor, bytes_t text);
 [[nodiscard]] bool
 mirror_map_audit (mirror_map_t *self);
 
+//  mirror_old_hashes.c ----------------------------------------------------------------------------
+
+//  Valid for the changes that had arrived when it was initialized with zeros. The caller clears `elements`.
+typedef struct {
+    bool has_asked, source_has_them;
+    buf_t elements;
+} mirror_old_hashes_t;
+
+//  Turns a string into a hash if the source treats it as one. The entry then points into the state. Fails for a
+//  string that only the target would treat as a hash.
+[[nodiscard]] bool
+mirror_convert_old_hash (mirror_map_t *map, mirror_old_hashes_t *state, copy_entry_t *entry);
+
 //  mirror_apply.c ---------------------------------------------------------------------------------
 
 //  The target's `outcome`, with a map as its argument.
