@@ -87,7 +87,8 @@ fi
 
 #  The journal's loader, the tool's readers and writers of files, the mirror, and the sweep for old hashes
 readers='actors/journal/journal_load|cmd/backup/restore_map|cmd/transfer/(input_entry|dump)'
-readers="$readers|cmd/transfer/mirror/mirror_old_hashes|core/storage/hash_sweep|core/data/collections/unswept_hash"
+readers="$readers|cmd/transfer/mirror/mirror_old_hashes"
+readers="$readers|core/storage/hash_sweep|core/data/collections/unswept_hash"
 if (cd "${srcdir:-.}" && grep -rlE --include='*.[ch]' '^# *include ".*old_formats/' src) \
     | grep -vE "^src/($readers)\\.c\$"; then
     echo "only code that reads stored files, the mirror and the hash sweep may include data/old_formats"

@@ -19,7 +19,6 @@
 #include "metrics_server.h"
 #include "mirror_finish.h"
 #include "mirror_flaws.h"
-#include "mirror_jobs.h"
 #include "mirror_session.h"
 #include "mirror_state.h"
 #include "cmd/transfer/target.h"
@@ -45,7 +44,6 @@ typedef struct {
     json_t *seen; // An object whose keys are the maps that have been considered
     mirror_session_t *session;
     atomic_size_t count; // The metrics server reads it
-    bool has_started;
     const char *names[MIRROR_MAPS_MAX];
     json_t *ap_maps;      // An array of names
     uint64_t recorded_at; // The result of s_count_reasons_to_record when the target learned of them
@@ -124,7 +122,8 @@ s_discover_maps (mirror_t *self, bool *has_answered)
     return good;
 }
 
-//  Grows with each new AP map, and with each new copy, because the target may then have lost its data.
+//  The target's record of the AP maps is written again whenever this number grows. It counts new copies too,
+//  because the target may then have lost that record with its data.
 static uint64_t
 s_count_reasons_to_record (mirror_t *self)
 {
@@ -158,7 +157,7 @@ s_add_maps_with_cursors (void *arg, const copy_batch_t *cursors)
         char name[TARGET_MAP_MAX];
         zgrid_watch_t *watch;
         snprintf (name, sizeof name, "%.*s", (int) entry.key.size, (const char *) entry.key.data);
-        if (mirror_jobs_is_key (entry.key) || json_object_get (self->seen, name))
+        if (!mirror_state_is_cursor (entry.key) || json_object_get (self->seen, name))
             continue;
         buf_reset (&cursor);
         buf_add (&cursor, entry.value.data, entry.value.size);
@@ -341,8 +340,8 @@ s_check_session (mirror_t *self)
     return !failure;
 }
 
-//  A batch can be written only after a search that finds no new map, so one that finds some is repeated as soon
-//  as the thread asks.
+//  A batch can be written only after a search that finds no new map, so one that finds some is repeated as
+//  soon as the thread asks.
 static bool
 s_supervise (mirror_t *self)
 {
@@ -447,15 +446,15 @@ COMMAND (mirror, HELP_MAPS + 7, 1, -1,
         tool_catch_stop_signals ();
         s_record_ap_maps (&self);
     }
-    self.has_started = good && mirror_session_start (self.session, &self.error);
-    good = self.has_started && (s_options.finish ? s_finish (&self) : s_supervise (&self));
+    bool has_started = good && mirror_session_start (self.session, &self.error);
+    good = has_started && (s_options.finish ? s_finish (&self) : s_supervise (&self));
     metrics_server_destroy (&metrics);
     mirror_session_destroy (&self.session);
     target_close (&self.target);
     zgrid_client_destroy (&self.target_client);
     json_decref (self.seen);
     json_decref (self.ap_maps);
-    if (!good && !s_options.finish && self.has_started && !tool->json && isatty (STDERR_FILENO))
+    if (!good && !s_options.finish && has_started && !tool->json && isatty (STDERR_FILENO))
         fputc ('\n', stderr);
     if (!good)
         return s_options.finish ? mirror_report_failure (tool, &self.error)

@@ -227,12 +227,10 @@ s_store_heads (copy_target_t *target, const mirror_part_t *parts, size_t count, 
                                   &options);
         transaction.records.failed |= encoded.failed;
     }
-    int status = mirror_transaction_commit (&transaction, target->client);
+    bool good = mirror_transaction_commit_at_cursors (&transaction, target);
     mirror_transaction_clear (&transaction);
     buf_clear (&encoded);
-    return status == ZGRID_MISMATCH
-               ? copy_fail (target->error, status, "a saved cursor was changed or deleted")
-               : mirror_state_check (target, status);
+    return good;
 }
 
 static bool

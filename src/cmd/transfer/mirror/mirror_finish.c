@@ -48,7 +48,7 @@ typedef struct {
     zgrid_watch_t *watch; // NULL if the saved cursor is not usable yet
 } s_probe_t;
 
-//  The map's thread reports why a cursor is not usable.
+//  Leaves the probe without a watch if the cursor is not usable. The mirror's thread reports why.
 static void
 s_open_probe (s_probe_t *self, zgrid_client_t *source, copy_target_t *target, const char *map)
 {
@@ -242,13 +242,9 @@ static bool
 s_refuse_flaws (copy_target_t *target, const char *map)
 {
     const char *why;
-    zgrid_entry_t saved;
     if (!mirror_flaws_find (target, map, &why))
         return false;
-    return !why
-           || (zgrid_client_get (target->client, MIRROR_STATE_MAP, zgrid_str (map), nullptr, &saved)
-                   == ZGRID_OK
-               && mirror_is_finished_mark (saved.value))
+    return !why || mirror_state_has_taken_over (target, map)
            || copy_fail (
                target->error, ZGRID_MISMATCH,
                "nothing has taken over, because map %s may have parts of transactions: %s; use it as "
@@ -365,8 +361,8 @@ s_add_marks (const s_takeover_t *self, mirror_transaction_t *transaction, const 
     return good;
 }
 
-//  Checks the groups, and makes the transaction fail if a mirror adds a map to one of them after that. The check
-//  is skipped while the conditions equal those in `checked`.
+//  Checks the groups, and makes the transaction fail if a mirror adds a map to one of them after that. The
+//  check is skipped while the conditions equal those in `checked`.
 static bool
 s_require_groups (s_takeover_t *self, mirror_transaction_t *transaction, const char *const *maps,
                   size_t count, buf_t *checked)
@@ -521,7 +517,7 @@ s_add_mirrored_maps (void *arg, const copy_batch_t *entries)
         if (left_out && !self->has_listed)
             tool_warn (self->tool, "map %s was not mirrored, because it is an AP map", left_out);
         self->lacks_data |= left_out != nullptr;
-        if (!mirror_jobs_is_key (key) && json_object_set_new_nocheck (self->maps, name, json_true ()) != 0)
+        if (mirror_state_is_cursor (key) && json_object_set_new_nocheck (self->maps, name, json_true ()) != 0)
             return copy_out_of_memory (self->target.error);
     }
     return true;

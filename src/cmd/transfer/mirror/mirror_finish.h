@@ -8,7 +8,8 @@
 
 //  Watches the source for a second. Sets *waits_for to a map that has changes after the target's saved
 //  cursor, or to NULL if the target has everything. It does not matter which mirror saves the cursors.
-//  A map that accepts other writers never counts as complete. Fails if a count shows that the target lacks keys.
+//  A map that accepts other writers never counts as complete. Fails if a count shows that the target lacks
+//  keys.
 bool
 mirror_find_incomplete (zgrid_client_t *source, copy_target_t *target, const char *const *maps, size_t count,
                         const char **waits_for);

@@ -4,10 +4,8 @@
 
 #include "mirror_state.h"
 
-static constexpr size_t PREFIX_SIZE = 6;
-
 static const struct {
-    char prefix[PREFIX_SIZE];
+    char prefix[MIRROR_PREFIX_SIZE];
     const char *why;
 } s_flaws[MIRROR_FLAWS] = {
     [MIRROR_LOST_KEYS] = { "\xfflost", "the target has evicted or deleted some of its keys" },
@@ -16,22 +14,17 @@ static const struct {
     [MIRROR_LEFT_OUT] = { "\xffleft", nullptr },
 };
 
-typedef char s_key_t[PREFIX_SIZE + TARGET_MAP_MAX];
-
 static zgrid_bytes_t
-s_key (s_key_t key, const char *map, mirror_flaw_t flaw)
+s_key (mirror_record_key_t room, const char *map, mirror_flaw_t flaw)
 {
-    size_t size = strnlen (map, TARGET_MAP_MAX - 1);
-    memcpy (key, s_flaws[flaw].prefix, PREFIX_SIZE);
-    memcpy (key + PREFIX_SIZE, map, size);
-    key[PREFIX_SIZE + size] = 0;
-    return (zgrid_bytes_t) { key, PREFIX_SIZE + size + 1 };
+    bytes_t key = mirror_record_key (room, s_flaws[flaw].prefix, map);
+    return (zgrid_bytes_t) { key.data, key.size };
 }
 
 bool
 mirror_flaws_set (copy_target_t *target, const char *map, mirror_flaw_t flaw, bool is_present)
 {
-    s_key_t room;
+    mirror_record_key_t room;
     zgrid_bytes_t key = s_key (room, map, flaw);
     int status = is_present ? zgrid_client_put (target->client, MIRROR_STATE_MAP, key, zgrid_str (""),
                                                 nullptr, nullptr)
@@ -42,7 +35,7 @@ mirror_flaws_set (copy_target_t *target, const char *map, mirror_flaw_t flaw, bo
 int
 mirror_flaws_set_destroyed (zgrid_client_t *client, const char *map, bool is_present)
 {
-    s_key_t room;
+    mirror_record_key_t room;
     zgrid_bytes_t key = s_key (room, map, MIRROR_DESTROYED);
     zgrid_options_t options = ZGRID_OPTIONS_INIT;
     options.if_absent = true;
@@ -55,7 +48,7 @@ mirror_flaws_find (copy_target_t *target, const char *map, const char **why)
 {
     *why = nullptr;
     for (mirror_flaw_t flaw = 0; !*why && flaw < MIRROR_LEFT_OUT; flaw++) {
-        s_key_t room;
+        mirror_record_key_t room;
         zgrid_bytes_t key = s_key (room, map, flaw);
         int status = zgrid_client_call (target->client, "EXISTS", MIRROR_STATE_MAP, &key, nullptr, nullptr,
                                         nullptr);
@@ -69,7 +62,5 @@ mirror_flaws_find (copy_target_t *target, const char *map, const char **why)
 const char *
 mirror_flaws_left_out (bytes_t key)
 {
-    bool matches = key.size > PREFIX_SIZE && key.data[key.size - 1] == 0
-                   && memcmp (key.data, s_flaws[MIRROR_LEFT_OUT].prefix, PREFIX_SIZE) == 0;
-    return matches ? (const char *) key.data + PREFIX_SIZE : nullptr;
+    return mirror_record_map (key, s_flaws[MIRROR_LEFT_OUT].prefix);
 }

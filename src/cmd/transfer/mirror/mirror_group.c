@@ -8,18 +8,6 @@ typedef struct {
     uint64_t id, size;
 } s_group_t;
 
-typedef char s_key_t[sizeof PREFIX + TARGET_MAP_MAX];
-
-static bytes_t
-s_key (s_key_t key, const char *map)
-{
-    size_t size = strnlen (map, TARGET_MAP_MAX - 1);
-    memcpy (key, PREFIX, sizeof PREFIX);
-    memcpy (key + sizeof PREFIX, map, size);
-    key[sizeof PREFIX + size] = 0;
-    return bytes_of (key, sizeof PREFIX + size + 1);
-}
-
 void
 mirror_group_write (mirror_transaction_t *transaction, const copy_target_t *target, const char *const *maps,
                     size_t count)
@@ -27,8 +15,9 @@ mirror_group_write (mirror_transaction_t *transaction, const copy_target_t *targ
     const s_group_t group = { hash_key (&target->secret, bytes_str (PREFIX)), htole64 (count) };
     const bytes_t value = bytes_of (&group, sizeof group);
     for (size_t at = 0; at < count; at++) {
-        s_key_t key;
-        mirror_transaction_write (transaction, MIRROR_STATE_MAP, s_key (key, maps[at]), &value, nullptr);
+        mirror_record_key_t key;
+        mirror_transaction_write (transaction, MIRROR_STATE_MAP, mirror_record_key (key, PREFIX, maps[at]),
+                                  &value, nullptr);
     }
 }
 
@@ -36,11 +25,11 @@ bool
 mirror_group_require (mirror_transaction_t *transaction, copy_target_t *target, const char *const *maps,
                       size_t count)
 {
-    s_key_t room;
+    mirror_record_key_t room;
     int added = 0;
     zgrid_pipeline_reset (target->pipeline);
     for (size_t at = 0; added >= 0 && at < count; at++) {
-        bytes_t key = s_key (room, maps[at]);
+        bytes_t key = mirror_record_key (room, PREFIX, maps[at]);
         added = zgrid_pipeline_get (target->pipeline, MIRROR_STATE_MAP,
                                     (zgrid_bytes_t) { key.data, key.size }, nullptr);
     }
@@ -48,7 +37,7 @@ mirror_group_require (mirror_transaction_t *transaction, copy_target_t *target, 
         return false;
     for (size_t at = 0; at < count; at++) {
         const zgrid_entry_t *record = zgrid_pipeline_entry (target->pipeline, at);
-        mirror_transaction_require (transaction, MIRROR_STATE_MAP, s_key (room, maps[at]),
+        mirror_transaction_require (transaction, MIRROR_STATE_MAP, mirror_record_key (room, PREFIX, maps[at]),
                                     record->status == ZGRID_OK ? record->version : 0);
     }
     return true;
@@ -67,8 +56,7 @@ s_collect (void *arg, const copy_batch_t *entries)
     s_check_t *self = arg;
     for (uint32_t at = 0; at < entries->count; at++) {
         copy_entry_t entry = copy_batch_get (entries, at);
-        if (entry.key.size > sizeof PREFIX && memcmp (entry.key.data, PREFIX, sizeof PREFIX) == 0
-            && entry.key.data[entry.key.size - 1] == 0 && entry.value.size == sizeof (s_group_t)
+        if (mirror_record_map (entry.key, PREFIX) && entry.value.size == sizeof (s_group_t)
             && !copy_batch_add (&self->records, &entry))
             return copy_out_of_memory (self->target->error);
     }
@@ -84,25 +72,17 @@ s_is_named (const s_check_t *self, const char *map)
     return false;
 }
 
-static bool
-s_has_taken_over (copy_target_t *target, const char *map)
-{
-    zgrid_entry_t saved;
-    return zgrid_client_get (target->client, MIRROR_STATE_MAP, zgrid_str (map), nullptr, &saved) == ZGRID_OK
-           && mirror_is_finished_mark (saved.value);
-}
-
 //  Counts the members of the map's group. Fails at one that would still be mirrored.
 static bool
 s_check_members (const s_check_t *self, const char *map, bytes_t group, uint64_t *members)
 {
     for (uint32_t at = 0; at < self->records.count; at++) {
         copy_entry_t record = copy_batch_get (&self->records, at);
-        const char *other = (const char *) record.key.data + sizeof PREFIX;
+        const char *other = mirror_record_map (record.key, PREFIX);
         if (!bytes_equal (record.value, group))
             continue;
         ++*members;
-        if (!s_is_named (self, other) && !s_has_taken_over (self->target, other))
+        if (!s_is_named (self, other) && !mirror_state_has_taken_over (self->target, other))
             return copy_fail (self->target->error, ZGRID_MISMATCH,
                               "nothing has taken over, because map %s is mirrored together with map %s, and "
                               "they may share transactions; name all maps of that mirror, or none",
@@ -121,14 +101,15 @@ mirror_group_check (copy_target_t *target, const char *const *maps, size_t count
     bytes_t checked = bytes_str (""); // The last group
     *left_behind = nullptr;
     for (size_t at = 0; good && at < count; at++) {
-        s_key_t key;
-        uint32_t found = self.records.count ? copy_batch_find (&self.records, s_key (key, maps[at]))
-                                            : KEY_INDEX_NONE;
+        mirror_record_key_t key;
+        uint32_t found = self.records.count
+                             ? copy_batch_find (&self.records, mirror_record_key (key, PREFIX, maps[at]))
+                             : KEY_INDEX_NONE;
         if (found == KEY_INDEX_NONE)
             continue;
         bytes_t group = copy_batch_get (&self.records, found).value;
         uint64_t members = 0;
-        if (bytes_equal (group, checked) || s_has_taken_over (target, maps[at]))
+        if (bytes_equal (group, checked) || mirror_state_has_taken_over (target, maps[at]))
             continue;
         good = s_check_members (&self, maps[at], group, &members);
         if (members < bytes_load8 (group.data + offsetof (s_group_t, size)))

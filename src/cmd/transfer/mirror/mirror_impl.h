@@ -47,7 +47,8 @@ typedef struct {
     uint64_t token, finish_token;
     bool is_reserved; // This session has taken the lock
     bool wrote_without_lock;
-    //  As of the moment when the session last chose all changes
+    //  As of the beginning of the present batch: whether the map is part of it, whether its watch had caught
+    //  up, and the cursor to save after it
     struct {
         bool is_part, was_current;
         buf_t cursor;
@@ -195,8 +196,8 @@ typedef struct {
     buf_t elements;
 } mirror_old_hashes_t;
 
-//  Turns a string into a hash if the source treats it as one. The entry then points into the state. Fails for a
-//  string that only the target would treat as a hash.
+//  Turns a string into a hash if the source treats it as one. The entry then points into the state. Fails for
+//  a string that only the target would treat as a hash.
 [[nodiscard]] bool
 mirror_convert_old_hash (mirror_map_t *map, mirror_old_hashes_t *state, copy_entry_t *entry);
 

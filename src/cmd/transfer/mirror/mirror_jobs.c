@@ -18,12 +18,6 @@
 #define MOVE_JOBS_MAX 256     // Leases in one EXEC
 #define MOVE_BYTES_MAX 65536U // Unless its only lease is larger
 
-bool
-mirror_jobs_is_key (bytes_t key)
-{
-    return key.size && *key.data == KEY_MARK && memchr (key.data, 0, key.size);
-}
-
 static bool
 s_belongs_to (bytes_t key, const char *map)
 {

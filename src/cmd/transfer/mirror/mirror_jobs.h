@@ -14,12 +14,8 @@
 #include "storage/companions/job_lease.h"
 #include "cmd/transfer/target.h"
 
-//  Returns true for the key of such an entry.
-bool
-mirror_jobs_is_key (bytes_t key);
-
-//  Adds the entry for a change of kind "lease", which is absent if the lease has ended. Returns false if out of
-//  memory.
+//  Adds the entry for a change of kind "lease", which is absent if the lease has ended. Returns false if out
+//  of memory.
 bool
 mirror_jobs_add_change (copy_batch_t *leases, const char *map, const zgrid_change_t *change,
                         uint64_t value_max);
@@ -38,7 +34,7 @@ mirror_jobs_forget (copy_target_t *target, const char *map);
 
 typedef struct {
     uint64_t returned;
-    uint64_t lost;       // They were too large to be kept
+    uint64_t lost; // They were too large to be kept
 } mirror_jobs_result_t;
 
 //  Moves a map's jobs back to where they were taken from, and adds the outcome to `result`. After a failure,

@@ -369,8 +369,9 @@ s_check_new_source (mirror_map_t *self)
                self->name, self->name);
 }
 
-//  A copy that has accepted other writers may differ from the source, so it cannot be resumed. That applies to
-//  copies from before the target's upgrade. If the target still cannot reject writers, a new one would not help.
+//  A copy that has accepted other writers may differ from the source, so it cannot be resumed. That applies
+//  to copies from before the target's upgrade. If the target still cannot reject writers, a new one would not
+//  help.
 static bool
 s_drop_unguarded_cursor (mirror_map_t *self)
 {

@@ -45,8 +45,8 @@ s_is_candidate (const mirror_map_t *map)
     return !mirror_map_is_open (map) && !map->is_finished;
 }
 
-//  Does nothing unless a map is about to be opened. This transaction is conditional on the cursors, and that of
-//  `promote` on the groups, so a map either joins before a promotion and is part of it, or does not join.
+//  Does nothing unless a map is about to be opened. This transaction is conditional on the cursors, and that
+//  of `promote` on the groups, so a map either joins before a promotion and is part of it, or does not join.
 static bool
 s_record_group (mirror_session_t *self)
 {
@@ -67,11 +67,9 @@ s_record_group (mirror_session_t *self)
         good = mirror_keep_locks (self) && mirror_map_enroll (map, &transaction);
     }
     mirror_group_write (&transaction, &self->target, names, count);
-    int status = good ? mirror_transaction_commit (&transaction, self->target_client) : ZGRID_OK;
+    good = good && mirror_transaction_commit_at_cursors (&transaction, &self->target);
     mirror_transaction_clear (&transaction);
-    return status == ZGRID_MISMATCH
-               ? copy_fail (&self->error, status, "a saved cursor was changed or deleted")
-               : good && mirror_state_check (&self->target, status);
+    return good;
 }
 
 //  Once the target has taken over everything that it had, the mirror must not begin to copy further maps.
@@ -91,8 +89,9 @@ s_drop_maps_after_takeover (mirror_session_t *self)
     }
 }
 
-//  Two mirrors must not divide the maps between them, because each would write its part of a transaction.
-//  `--finish` may, because it waits until the source is quiet.
+//  Checks, locks and opens the maps that are not open yet. It needs all their locks, because two mirrors that
+//  divided the maps would each write a part of a transaction. `--finish` takes what it can get, because it
+//  waits until the source is quiet.
 static bool
 s_admit_maps (mirror_session_t *self)
 {
@@ -328,9 +327,9 @@ s_watch_new_maps (mirror_session_t *self)
     return true;
 }
 
-//  A change may belong to a transaction that has created a map. If a search finds new maps, the batch therefore
-//  begins again with their snapshots, until one finds none. Only then does the target learn of them, because the
-//  source could create further maps in the time that this takes.
+//  A change may belong to a transaction that has created a map. If a search finds new maps, the batch
+//  therefore begins again with their snapshots, until one finds none. Only then does the target learn of
+//  them, because the source could create further maps in the time that this takes.
 static bool
 s_write_batch (mirror_session_t *self)
 {

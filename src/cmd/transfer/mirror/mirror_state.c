@@ -13,6 +13,32 @@
 static constexpr uint64_t GUARD_WAIT_MS = 30000;
 static constexpr int GUARD_PAUSE_MS = 20;
 
+bool
+mirror_state_has_taken_over (copy_target_t *target, const char *map)
+{
+    zgrid_entry_t saved;
+    return zgrid_client_get (target->client, MIRROR_STATE_MAP, zgrid_str (map), nullptr, &saved) == ZGRID_OK
+           && mirror_is_finished_mark (saved.value);
+}
+
+bytes_t
+mirror_record_key (mirror_record_key_t room, const char prefix[MIRROR_PREFIX_SIZE], const char *map)
+{
+    size_t size = strnlen (map, TARGET_MAP_MAX - 1);
+    memcpy (room, prefix, MIRROR_PREFIX_SIZE);
+    memcpy (room + MIRROR_PREFIX_SIZE, map, size);
+    room[MIRROR_PREFIX_SIZE + size] = 0;
+    return bytes_of (room, MIRROR_PREFIX_SIZE + size + 1);
+}
+
+const char *
+mirror_record_map (bytes_t key, const char prefix[MIRROR_PREFIX_SIZE])
+{
+    bool matches = key.size > MIRROR_PREFIX_SIZE && key.data[key.size - 1] == 0
+                   && memcmp (key.data, prefix, MIRROR_PREFIX_SIZE) == 0;
+    return matches ? (const char *) key.data + MIRROR_PREFIX_SIZE : nullptr;
+}
+
 zgrid_watch_options_t
 mirror_watch_options (const char *saved)
 {
@@ -195,6 +221,15 @@ mirror_transaction_commit (const mirror_transaction_t *self, zgrid_client_t *cli
                                           &(zgrid_bytes_t) { request.data, request.size }, nullptr, nullptr);
     buf_clear (&request);
     return status;
+}
+
+bool
+mirror_transaction_commit_at_cursors (const mirror_transaction_t *self, copy_target_t *target)
+{
+    int status = mirror_transaction_commit (self, target->client);
+    return status == ZGRID_MISMATCH
+               ? copy_fail (target->error, status, "a saved cursor was changed or deleted")
+               : mirror_state_check (target, status);
 }
 
 void

@@ -26,6 +26,28 @@ mirror_is_finished_mark (zgrid_bytes_t cursor)
     return bytes_strip_prefix (&text, MIRROR_FINISHED);
 }
 
+//  Returns true if the map has that mark. An error counts as false.
+bool
+mirror_state_has_taken_over (copy_target_t *target, const char *map);
+
+//  The key of a cursor is its map's name. All other keys start with 0xff and contain a zero byte.
+static inline bool
+mirror_state_is_cursor (bytes_t key)
+{
+    return !(key.size && *key.data == 0xff && memchr (key.data, 0, key.size));
+}
+
+//  The key of a record about a map is a prefix (0xff, four letters, 0), the map, and 0.
+constexpr size_t MIRROR_PREFIX_SIZE = 6;
+typedef char mirror_record_key_t[MIRROR_PREFIX_SIZE + TARGET_MAP_MAX];
+
+bytes_t
+mirror_record_key (mirror_record_key_t room, const char prefix[MIRROR_PREFIX_SIZE], const char *map);
+
+//  Returns the map in such a key, or NULL if the key has another prefix. The result points into the key.
+const char *
+mirror_record_map (bytes_t key, const char prefix[MIRROR_PREFIX_SIZE]);
+
 //  The options for a watch that resumes at a saved cursor, or that begins with a snapshot if it is empty.
 zgrid_watch_options_t
 mirror_watch_options (const char *saved);
@@ -72,6 +94,10 @@ mirror_transaction_write (mirror_transaction_t *self, const char *map, bytes_t k
 //  Returns the status. The client has the reason for a failure.
 [[nodiscard]] int
 mirror_transaction_commit (const mirror_transaction_t *self, zgrid_client_t *client);
+
+//  Commits a transaction whose conditions are the versions of cursors, and records any failure.
+[[nodiscard]] bool
+mirror_transaction_commit_at_cursors (const mirror_transaction_t *self, copy_target_t *target);
 
 void
 mirror_transaction_clear (mirror_transaction_t *self);
