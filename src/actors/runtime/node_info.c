@@ -95,7 +95,7 @@ s_is_mirrored (const view_t *, const map_settings_t *map)
 static bool
 s_is_limited_mirror (const view_t *view, const map_settings_t *map)
 {
-    map_policy_t policy = map->policy == MAP_POLICY_NODE ? view_policy (view) : (map_policy_t) map->policy;
+    unsigned policy = map->policy == MAP_POLICY_NODE ? view->agreed.policy : map->policy;
     return map->mirrored && (map->max_entries || map->max_bytes) && policy != MAP_POLICY_NONE;
 }
 
