@@ -79,7 +79,7 @@ def job_entries(peer, name):
 
 
 def finish_copy_without_leases(source, target):
-    """A stored copy may have begun without the source's leases. `mirror --finish` then reads them from snapshots."""
+    """An older tool's copy may lack the source's leases. It is not read-only either, so `mirror --finish` repeats it."""
     with connect(source) as origin, connect(target) as peer:
         tool(source, "--map", "leased", "queue", "push", "jobs", "taken", "ready")
         check(origin.ask("TAKE", "leased", b"jobs", None, {"ex": 3600}).status == zgp.OK, "cannot take a job")
@@ -88,11 +88,12 @@ def finish_copy_without_leases(source, target):
             try:
                 wait("the queue arrives", lambda: peer.ask("QUERY", "leased", b"jobs", ["LLEN"]).value == 1, 30)
                 wait("the lease arrives", lambda: len(job_entries(peer, b"leased")) == 2, 30)
-                for key in job_entries(peer, b"leased"):
-                    peer.ask("DEL", "zgrid.mirror", key)
-                tool(source, *words, "--finish")
             finally:
                 process.terminate()
+        for key in job_entries(peer, b"leased"):
+            peer.ask("DEL", "zgrid.mirror", key)
+        target.admin("map", "leased", "mirrored", "off")
+        tool(source, *words, "--finish")
         check(peer.ask("QUERY", "leased", b"jobs", ["LRANGE", "0", "-1"]).value == [b"taken", b"ready"], "a job is lost")
 
 
