@@ -266,8 +266,9 @@ def completes_a_journal(source, target):
             with mirror.paused():
                 for _ in range(150):
                     origin.transact(bank.transfer)
-            mirror.until("the target refuses a write", lambda: "Retrying" in mirror.errors)
-        check(1 < bank.count(grid) < 151, "the target has %d transfers" % bank.count(grid))
+            # After a long pause, the mirror first reports that it has lost its locks
+            mirror.until("the target refuses a write", lambda: "memory limits" in mirror.errors)
+        check(bank.count(grid) < 151 and any(b"jrnl" in key for key in state_keys(target)), "no journal was interrupted")
         promote(target, *bank.maps).ends(5, "NOMEM", bank.log)
         target.tool("map", "set", bank.log, "max_bytes", "0")
         promote(target, *bank.maps).ends(0)
