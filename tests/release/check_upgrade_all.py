@@ -141,7 +141,7 @@ def try_mirror_to_old_level(scratch: str) -> None:
             copy.value("MSET", "limit", 1, "stray", 1)
             source.zgrid(*mirror, "--finish", code=1)
             origin.value("SET", "lookalike", Hashes.LOOKALIKE)
-            source.zgrid(*mirror, code=1)
+            source.zgrid(*mirror, code=5)
             target.zgrid("upgrade", "finish")
             source.zgrid(*mirror, "--finish")
             found = copy.value("MGET", "limit", "stray", "lookalike")
@@ -153,14 +153,15 @@ def try_mirror_of_old_hashes(scratch: str) -> None:
     with Servers(os.path.join(scratch, "old-source")) as source, Servers(None) as target:
         start_old_directory(source)
         target.serve()
-        with source.wire() as origin, target.wire() as copy:
+        with source.wire() as origin, source.store() as native, target.wire() as copy:
             def await_hash(key: str, *fields: bytes) -> None:
                 wait(key + " arrives as a hash", lambda: copy.value("HMGET", key, "n", "added") == list(fields), 60)
 
-            origin.value("SET", "first", Hashes.LOOKALIKE, "EX", 5000)
+            native.ask("PUT", b"first", Hashes.LOOKALIKE, ex=HOUR)
+            check(origin.value("HGET", "first", "n") == b"v", "the source has no old hash")
             with mirroring(source, target) as mirror:
                 await_hash("first", b"v", None)
-                origin.value("SET", "second", Hashes.LOOKALIKE)
+                native.ask("PUT", b"second", Hashes.LOOKALIKE)
                 await_hash("second", b"v", None)
                 origin.value("HSET", "second", "added", "1")
                 await_hash("second", b"v", b"1")
