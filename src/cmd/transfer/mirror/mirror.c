@@ -14,11 +14,11 @@
 #include "cmd/zgrid/command_line/removal.h"
 #include "cmd/zgrid/command_line/server.h"
 #include "host/clocks.h"
+#include "protocol/feature.h"
 #include "protocol/wire.h"
 #include "metrics_server.h"
 #include "mirror_finish.h"
 #include "mirror_flaws.h"
-#include "mirror_jobs.h"
 #include "mirror_session.h"
 #include "mirror_state.h"
 #include "cmd/transfer/target.h"
@@ -44,7 +44,6 @@ typedef struct {
     json_t *seen; // An object whose keys are the maps that have been considered
     mirror_session_t *session;
     atomic_size_t count; // The metrics server reads it
-    bool has_started;
     const char *names[MIRROR_MAPS_MAX];
     json_t *ap_maps;      // An array of names
     uint64_t recorded_at; // The result of s_count_reasons_to_record when the target learned of them
@@ -82,14 +81,14 @@ s_add_map (mirror_t *self, const char *name)
     return true;
 }
 
-//  Adds the source's maps. Without `has_answered`, a source that does not answer is an error.
+//  Adds the source's maps. Without `has_answered`, a source that cannot list all of them is an error.
 static bool
 s_discover_maps (mirror_t *self, bool *has_answered)
 {
     int status;
     json_auto_t *tree = cluster_fetch_current (self->tool->client, self->tool->map, &status);
     if (has_answered)
-        *has_answered = tree;
+        *has_answered = false;
     if (!tree)
         return (has_answered && status != ZGRID_DENIED)
                || copy_fail (
@@ -97,8 +96,15 @@ s_discover_maps (mirror_t *self, bool *has_answered)
                    "cannot list the source's maps: %s; name the maps after the target, or grant this "
                    "user the monitor permission",
                    zgrid_client_error (self->tool->client));
-    json_t *list = map_list (self->tool, tree, NULL);
-    bool good = true;
+    bool is_complete;
+    json_t *list = map_list (self->tool, tree, &is_complete);
+    bool good = is_complete || has_answered
+                || copy_fail (
+                    &self->error, ZGRID_UNAVAILABLE,
+                    "cannot list the source's maps, because a member or partition is unavailable; check "
+                    "the source with `zgrid status`, or name the maps after the target");
+    if (has_answered)
+        *has_answered = is_complete;
     JSON_EACH (map, list) {
         const char *name = json_string_value (json_object_get (map, "name"));
         if (!name || strcmp (name, MIRROR_STATE_MAP) == 0 || strcmp (name, WIRE_INTENT_MAP) == 0
@@ -116,7 +122,8 @@ s_discover_maps (mirror_t *self, bool *has_answered)
     return good;
 }
 
-//  Grows with each new AP map, and with each new copy, because the target may then have lost its data.
+//  The target's record of the AP maps is written again whenever this number grows. It counts new copies too,
+//  because the target may then have lost that record with its data.
 static uint64_t
 s_count_reasons_to_record (mirror_t *self)
 {
@@ -150,7 +157,7 @@ s_add_maps_with_cursors (void *arg, const copy_batch_t *cursors)
         char name[TARGET_MAP_MAX];
         zgrid_watch_t *watch;
         snprintf (name, sizeof name, "%.*s", (int) entry.key.size, (const char *) entry.key.data);
-        if (mirror_jobs_is_key (entry.key) || json_object_get (self->seen, name))
+        if (!mirror_state_is_cursor (entry.key) || json_object_get (self->seen, name))
             continue;
         buf_reset (&cursor);
         buf_add (&cursor, entry.value.data, entry.value.size);
@@ -295,6 +302,15 @@ s_configure (mirror_t *self)
     return (self->seen && self->ap_maps && self->session) || copy_out_of_memory (&self->error);
 }
 
+static bool
+s_check_level (mirror_t *self)
+{
+    return !s_options.finish || self->target.level >= FEATURE_MIRRORED_MAPS
+           || copy_fail (&self->error, ZGRID_MISMATCH,
+                         "the target cannot reject other writers yet, so it may differ from the source; run "
+                         "`zgrid upgrade finish` there, restart the mirror, and then run this command again");
+}
+
 //  Checks everything that can be checked before the first write.
 static bool
 s_prepare (mirror_t *self)
@@ -308,41 +324,49 @@ s_prepare (mirror_t *self)
                     || copy_fail (&self->error, ZGRID_MALFORMED,
                                   "the source and the target are the same cluster; name the source with "
                                   "--server, and the target after `mirror`"))
-                && s_choose_maps (self, &self->target);
+                && s_check_level (self) && s_choose_maps (self, &self->target);
     bool removes_most;
     return good && mirror_session_check (self->session, &removes_most, &self->error)
            && (!removes_most || removal_count_down (s_options.yes, NULL, NULL));
 }
 
-//  Waits a moment, and returns false if the thread has failed.
+//  Returns false if the thread has failed.
 static bool
-s_tick (mirror_t *self)
+s_check_session (mirror_t *self)
 {
-    poll (NULL, 0, TICK_MS);
     const copy_error_t *failure = mirror_session_failure (self->session);
     if (failure)
         self->error = *failure;
     return !failure;
 }
 
+//  A batch can be written only after a search that finds no new map, so one that finds some is repeated as
+//  soon as the thread asks.
 static bool
 s_supervise (mirror_t *self)
 {
     const char *shown = "";
     double shown_at = progress_now (), discovered_at = shown_at;
+    bool has_grown = false;
     while (!tool_stop_requested () && !mirror_session_is_finished (self->session)) {
-        if (!s_tick (self))
+        if (has_grown)
+            mirror_session_await_wanted_discovery (self->session, TICK_MS);
+        else
+            poll (NULL, 0, TICK_MS);
+        if (!s_check_session (self))
             return false;
         s_show_progress (self, &shown, &shown_at);
         uint64_t wanted = mirror_session_wanted_discovery (self->session);
-        if (self->all_maps
-            && progress_now () - discovered_at >= (wanted ? DISCOVERY_PAUSE : DISCOVERY_INTERVAL)) {
+        double pause = !wanted ? DISCOVERY_INTERVAL : has_grown ? 0 : DISCOVERY_PAUSE;
+        if (self->all_maps && progress_now () - discovered_at >= pause) {
+            size_t count = self->count;
             bool has_answered;
             if (!s_discover_maps (self, &has_answered))
                 return false;
             s_record_ap_maps (self);
             if (has_answered) // Otherwise the waiting changes may belong with some in an unknown map
                 mirror_session_end_discovery (self->session, wanted);
+            has_grown = self->count > count;
             discovered_at = progress_now ();
         }
     }
@@ -363,7 +387,8 @@ s_wait_until_complete (mirror_t *self)
                       + (double) (s_options.wait_ms ? s_options.wait_ms : FINISH_WAIT_MS) / 1000;
     for (const char *waits_for = NULL;;) {
         size_t count = self->count;
-        if (!s_tick (self)
+        poll (NULL, 0, TICK_MS);
+        if (!s_check_session (self)
             || !mirror_find_incomplete (tool->client, &self->target, self->names, count, &waits_for)
             || (!waits_for && self->all_maps && !s_discover_maps (self, nullptr)))
             return false;
@@ -421,15 +446,15 @@ COMMAND (mirror, HELP_MAPS + 7, 1, -1,
         tool_catch_stop_signals ();
         s_record_ap_maps (&self);
     }
-    self.has_started = good && mirror_session_start (self.session, &self.error);
-    good = self.has_started && (s_options.finish ? s_finish (&self) : s_supervise (&self));
+    bool has_started = good && mirror_session_start (self.session, &self.error);
+    good = has_started && (s_options.finish ? s_finish (&self) : s_supervise (&self));
     metrics_server_destroy (&metrics);
     mirror_session_destroy (&self.session);
     target_close (&self.target);
     zgrid_client_destroy (&self.target_client);
     json_decref (self.seen);
     json_decref (self.ap_maps);
-    if (!good && !s_options.finish && self.has_started && !tool->json && isatty (STDERR_FILENO))
+    if (!good && !s_options.finish && has_started && !tool->json && isatty (STDERR_FILENO))
         fputc ('\n', stderr);
     if (!good)
         return s_options.finish ? mirror_report_failure (tool, &self.error)

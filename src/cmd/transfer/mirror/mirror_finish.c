@@ -16,7 +16,6 @@
 #include "mirror_flaws.h"
 #include "mirror_group.h"
 #include "mirror_jobs.h"
-#include "mirror_leases.h"
 #include "mirror_commit.h"
 #include "mirror_state.h"
 #include "protocol/feature.h"
@@ -25,6 +24,8 @@
 #define REPLY_WAIT_MS 5000
 #define LOCK_MS 30000
 #define MARK_ATTEMPTS 100 // A running mirror keeps changing the cursors
+
+static constexpr unsigned LIST_ATTEMPTS = 50;
 
 typedef enum { MARK_VERIFIED, MARK_PROMOTED, MARK_INCOMPLETE } s_mark_t;
 
@@ -47,7 +48,7 @@ typedef struct {
     zgrid_watch_t *watch; // NULL if the saved cursor is not usable yet
 } s_probe_t;
 
-//  The map's thread reports why a cursor is not usable.
+//  Leaves the probe without a watch if the cursor is not usable. The mirror's thread reports why.
 static void
 s_open_probe (s_probe_t *self, zgrid_client_t *source, copy_target_t *target, const char *map)
 {
@@ -145,36 +146,13 @@ s_watch_source (const s_probe_t *probes, copy_error_t *error, const char *const 
     return true;
 }
 
-//  Copies the leases that the watches have not reported. Taking or returning a job changes its queue, so they
-//  are valid if the watches are still quiet afterward. A map that has been taken over must not get its jobs a
-//  second time.
-static bool
-s_copy_leases (const s_probe_t *probes, zgrid_client_t *source, copy_target_t *target,
-               const char *const *maps, size_t count, const char **waits_for)
-{
-    const char **unfinished = calloc (count, sizeof *unfinished);
-    size_t found = 0;
-    if (!unfinished)
-        return copy_out_of_memory (target->error);
-    for (size_t at = 0; at < count; at++)
-        if (!probes[at].is_finished && !mirror_jobs_are_reported (target, maps[at]))
-            unfinished[found++] = maps[at];
-    copy_batch_t leases = { 0 };
-    bool good = found == 0
-                || (mirror_leases_read (source, target, unfinished, found, &leases)
-                    && s_watch_source (probes, target->error, maps, count, waits_for));
-    for (size_t at = 0; good && !*waits_for && at < found; at++)
-        good = mirror_jobs_forget (target, unfinished[at]);
-    good = good && (*waits_for || mirror_jobs_write (target, &leases, true));
-    copy_batch_clear (&leases);
-    free (unfinished);
-    return good;
-}
-
 static bool
 s_examine (s_probe_t *probes, zgrid_client_t *source, copy_target_t *target, const char *const *maps,
            size_t count, const char **waits_for)
 {
+    //  A mirror resets the cursor before it makes a map read-only, so this has to be read first.
+    json_auto_t *hello = mirror_state_hello (target);
+    target->error->status = ZGRID_OK; // Without a reply the maps wait, and the mirror's thread reports why
     for (size_t at = 0; !*waits_for && at < count; at++) {
         s_open_probe (&probes[at], source, target, maps[at]);
         if (probes[at].was_promoted)
@@ -182,7 +160,8 @@ s_examine (s_probe_t *probes, zgrid_client_t *source, copy_target_t *target, con
                               "map %s was taken over with `zgrid promote`, so it cannot be compared with the "
                               "source any more",
                               maps[at]);
-        if (!probes[at].watch || !s_count (target->client, maps[at], true, &probes[at].found))
+        if (!probes[at].watch || !(probes[at].is_finished || mirror_state_lists (hello, "mirrored", maps[at]))
+            || !s_count (target->client, maps[at], true, &probes[at].found))
             *waits_for = maps[at];
     }
     if (!s_watch_source (probes, target->error, maps, count, waits_for))
@@ -192,7 +171,7 @@ s_examine (s_probe_t *probes, zgrid_client_t *source, copy_target_t *target, con
         if (!probes[at].is_finished
             && !s_compare_counts (source, target, maps[at], probes[at].found, waits_for))
             return false;
-    return *waits_for || count == 0 || s_copy_leases (probes, source, target, maps, count, waits_for);
+    return true;
 }
 
 bool
@@ -230,8 +209,6 @@ s_add_mark (mirror_transaction_t *transaction, copy_target_t *target, const char
             const zgrid_entry_t *saved, mirror_demand_t demand, s_mark_t *kind)
 {
     bool exists = saved->status == ZGRID_OK;
-    if (!exists && saved->status != ZGRID_NOTFOUND)
-        return target_fail (target, saved->status, MIRROR_STATE_MAP, saved->error);
     bytes_t text = exists ? bytes_of (saved->value.data, saved->value.size) : bytes_str ("");
     if (exists && mirror_is_finished_mark (saved->value)) {
         *kind = bytes_is (text, s_marks[MARK_INCOMPLETE]) ? MARK_INCOMPLETE
@@ -260,42 +237,14 @@ s_add_mark (mirror_transaction_t *transaction, copy_target_t *target, const char
     return true;
 }
 
-//  Replaces all cursors by marks at once. Otherwise a mirror could write a transaction to only the later
-//  maps.
-static bool
-s_mark (copy_target_t *target, const char *const *maps, size_t count, mirror_demand_t demand, s_mark_t *kinds)
-{
-    int status = ZGRID_MISMATCH;
-    bool good = true;
-    for (unsigned attempt = 0; good && status == ZGRID_MISMATCH && attempt < MARK_ATTEMPTS; attempt++) {
-        mirror_transaction_t transaction = { .record_count = 0 };
-        zgrid_pipeline_reset (target->pipeline);
-        for (size_t at = 0; good && at < count; at++)
-            good = zgrid_pipeline_get (target->pipeline, MIRROR_STATE_MAP, zgrid_str (maps[at]), nullptr) >= 0
-                   || copy_out_of_memory (target->error);
-        target_execute (target);
-        for (size_t at = 0; good && at < count; at++)
-            good = s_add_mark (&transaction, target, maps[at], zgrid_pipeline_entry (target->pipeline, at),
-                               demand, &kinds[at]);
-        status = good && transaction.record_count ? mirror_transaction_commit (&transaction, target->client)
-                                                  : ZGRID_OK;
-        mirror_transaction_clear (&transaction);
-    }
-    return good && mirror_state_check (target, status);
-}
-
 //  A map that has already taken over passes, so that an interrupted command can be repeated.
 static bool
 s_refuse_flaws (copy_target_t *target, const char *map)
 {
     const char *why;
-    zgrid_entry_t saved;
     if (!mirror_flaws_find (target, map, &why))
         return false;
-    return !why
-           || (zgrid_client_get (target->client, MIRROR_STATE_MAP, zgrid_str (map), nullptr, &saved)
-                   == ZGRID_OK
-               && mirror_is_finished_mark (saved.value))
+    return !why || mirror_state_has_taken_over (target, map)
            || copy_fail (
                target->error, ZGRID_MISMATCH,
                "nothing has taken over, because map %s may have parts of transactions: %s; use it as "
@@ -329,7 +278,6 @@ s_warn_of_flaws (s_takeover_t *self, s_mark_t mark)
     return true;
 }
 
-//  `--finish` needs no such check, because the source has no further changes to its maps.
 static bool
 s_check_groups (s_takeover_t *self, const char *const *maps, size_t count)
 {
@@ -351,28 +299,108 @@ s_check_groups (s_takeover_t *self, const char *const *maps, size_t count)
     return true;
 }
 
-//  A map's limits evict as soon as it has taken over. Reading them needs the monitor permission.
+static bool
+s_check_map_limits (s_takeover_t *self, const char *map)
+{
+    tool_t tool = *self->tool;
+    tool.client = self->target->client;
+    int status;
+    bool is_due = false;
+    json_auto_t *cluster = cluster_fetch_current (tool.client, map, &status);
+    if (cluster)
+        status = map_impact_is_due_to_evict (&tool, cluster, map, &is_due);
+    if (status == ZGRID_OK && !is_due)
+        return true;
+    if (self->demand == MIRROR_AS_IT_IS) {
+        tool_warn (self->tool,
+                   is_due ? "map %s will evict keys, because it exceeds its limits"
+                          : "map %s may evict keys, because its limits could not be checked",
+                   map);
+        self->lacks_data = true;
+        return true;
+    }
+    if (is_due)
+        return copy_fail (self->target->error, ZGRID_MISMATCH,
+                          "nothing has taken over, because map %s exceeds its limits in the target and would "
+                          "evict keys; raise them with `zgrid map set`, or run `zgrid promote "
+                          "--accept-data-loss` there",
+                          map);
+    return copy_fail (self->target->error, status,
+                      "nothing has taken over, because map %s has limits in the target that could not be "
+                      "checked, so it might evict keys; %s, or run `zgrid promote --accept-data-loss` there",
+                      map,
+                      status == ZGRID_DENIED ? "use a key that has the monitor permission in the target"
+                                             : "check the target with `zgrid status`");
+}
+
+//  A map's limits evict as soon as it has taken over. Only maps that have some need the monitor permission.
 static bool
 s_check_limits (s_takeover_t *self, const char *const *maps, size_t count)
 {
-    tool_t tool = *self->tool;
-    int status;
-    tool.client = self->target->client;
-    json_auto_t *cluster = count ? cluster_fetch_current (tool.client, maps[0], &status) : nullptr;
-    for (size_t at = 0; cluster && at < count; at++) {
-        if (!map_impact_is_due_to_evict (&tool, cluster, maps[at])
-            || !removal_is_mirrored (tool.client, maps[at]))
-            continue;
-        if (self->demand != MIRROR_AS_IT_IS)
-            return copy_fail (self->target->error, ZGRID_MISMATCH,
-                              "nothing has taken over, because map %s exceeds its limits in the target and "
-                              "would evict keys; raise them with `zgrid map set`, or run `zgrid promote "
-                              "--accept-data-loss` there",
-                              maps[at]);
-        tool_warn (self->tool, "map %s will evict keys, because it exceeds its limits", maps[at]);
-        self->lacks_data = true;
+    json_auto_t *hello = mirror_state_hello (self->target);
+    bool good = hello;
+    for (size_t at = 0; good && at < count; at++)
+        good = !mirror_state_lists (hello, "mirrored_with_limits", maps[at])
+               || s_check_map_limits (self, maps[at]);
+    return good;
+}
+
+static bool
+s_add_marks (const s_takeover_t *self, mirror_transaction_t *transaction, const char *const *maps,
+             size_t count, s_mark_t *kinds)
+{
+    copy_target_t *target = self->target;
+    int added = 0;
+    zgrid_pipeline_reset (target->pipeline);
+    for (size_t at = 0; added >= 0 && at < count; at++)
+        added = zgrid_pipeline_get (target->pipeline, MIRROR_STATE_MAP, zgrid_str (maps[at]), nullptr);
+    bool good = target_execute_all (target, MIRROR_STATE_MAP, added);
+    for (size_t at = 0; good && at < count; at++)
+        good = s_add_mark (transaction, target, maps[at], zgrid_pipeline_entry (target->pipeline, at),
+                           self->demand, &kinds[at]);
+    return good;
+}
+
+//  Checks the groups, and makes the transaction fail if a mirror adds a map to one of them after that. The
+//  check is skipped while the conditions equal those in `checked`.
+static bool
+s_require_groups (s_takeover_t *self, mirror_transaction_t *transaction, const char *const *maps,
+                  size_t count, buf_t *checked)
+{
+    if (!mirror_group_require (transaction, self->target, maps, count))
+        return false;
+    bytes_t conditions = buf_bytes (&transaction->conditions);
+    if (bytes_equal (conditions, buf_bytes (checked)))
+        return true;
+    buf_reset (checked);
+    buf_add (checked, conditions.data, conditions.size);
+    return s_check_groups (self, maps, count);
+}
+
+//  Replaces all cursors by marks at once. Otherwise a mirror could write a transaction to only the later
+//  maps. `--finish` can ignore groups, because the source has no further changes to its maps.
+static bool
+s_mark (s_takeover_t *self, const char *const *maps, size_t count, s_mark_t *kinds)
+{
+    buf_t checked = BUF_INIT;
+    int status = ZGRID_MISMATCH;
+    bool good = true;
+    for (unsigned attempt = 0; good && status == ZGRID_MISMATCH && attempt < MARK_ATTEMPTS; attempt++) {
+        mirror_transaction_t transaction = { .record_count = 0 };
+        good = (self->demand == MIRROR_VERIFIED
+                || s_require_groups (self, &transaction, maps, count, &checked))
+               && s_add_marks (self, &transaction, maps, count, kinds);
+        status = good && transaction.record_count
+                     ? mirror_transaction_commit (&transaction, self->target->client)
+                     : ZGRID_OK;
+        mirror_transaction_clear (&transaction);
     }
-    return true;
+    buf_clear (&checked);
+    if (good && status == ZGRID_MISMATCH)
+        return copy_fail (self->target->error, status,
+                          "nothing has taken over, because a mirror keeps changing the cursors; stop it, and "
+                          "run this command again");
+    return good && mirror_state_check (self->target, status);
 }
 
 static bool
@@ -424,10 +452,9 @@ mirror_take_over (const tool_t *tool, copy_target_t *target, const char *const *
     s_mark_t *marks = calloc (count + 1, sizeof *marks);
     bool lacks_leases = false;
     bool good = marks || copy_out_of_memory (target->error);
-    good = good && (demand == MIRROR_VERIFIED || s_check_groups (&self, maps, count));
     for (size_t at = 0; good && demand == MIRROR_WHOLE && at < count; at++)
         good = s_refuse_flaws (target, maps[at]);
-    good = good && s_check_limits (&self, maps, count) && s_mark (target, maps, count, demand, marks);
+    good = good && s_check_limits (&self, maps, count) && s_mark (&self, maps, count, marks);
     for (size_t at = 0; good && at < count; at++) {
         lacks_leases |= marks[at] == MARK_PROMOTED && !mirror_jobs_are_reported (target, maps[at]);
         self.map = maps[at];
@@ -435,7 +462,7 @@ mirror_take_over (const tool_t *tool, copy_target_t *target, const char *const *
     }
     free (marks);
     for (size_t at = 0; good && target->level >= FEATURE_MIRRORED_MAPS && at < count; at++)
-        good = mirror_state_guard (target, maps[at], false);
+        good = mirror_state_release (target, maps[at]);
     if (!good)
         return false;
     uint64_t jobs = self.jobs.returned, lost = self.jobs.lost;
@@ -475,7 +502,7 @@ typedef struct {
     const tool_t *tool;
     copy_target_t target;
     json_t *maps; // An object whose keys are the mirrored maps
-    bool lacks_data;
+    bool has_listed, lacks_data;
 } s_promotion_t;
 
 static bool
@@ -487,10 +514,10 @@ s_add_mirrored_maps (void *arg, const copy_batch_t *entries)
         char name[TARGET_MAP_MAX];
         snprintf (name, sizeof name, "%.*s", (int) key.size, (const char *) key.data);
         const char *left_out = self->tool->operand_count ? nullptr : mirror_flaws_left_out (key);
-        if (left_out)
+        if (left_out && !self->has_listed)
             tool_warn (self->tool, "map %s was not mirrored, because it is an AP map", left_out);
         self->lacks_data |= left_out != nullptr;
-        if (!mirror_jobs_is_key (key) && json_object_set_new_nocheck (self->maps, name, json_true ()) != 0)
+        if (mirror_state_is_cursor (key) && json_object_set_new_nocheck (self->maps, name, json_true ()) != 0)
             return copy_out_of_memory (self->target.error);
     }
     return true;
@@ -500,12 +527,9 @@ s_add_mirrored_maps (void *arg, const copy_batch_t *entries)
 static bool
 s_add_guarded_maps (s_promotion_t *self)
 {
-    zgrid_entry_t reply;
-    int status = zgrid_client_call (self->tool->client, "HELLO", "default", nullptr, nullptr, nullptr,
-                                    &reply);
-    if (!mirror_state_check (&self->target, status))
+    json_auto_t *hello = mirror_state_hello (&self->target);
+    if (!hello)
         return false;
-    json_auto_t *hello = tree_to_json (reply.value);
     JSON_EACH (name, json_object_get (hello, "mirrored"))
         if (json_is_string (name)
             && json_object_set_new_nocheck (self->maps, json_string_value (name), json_true ()) != 0)
@@ -514,14 +538,53 @@ s_add_guarded_maps (s_promotion_t *self)
 }
 
 static bool
+s_list_maps (s_promotion_t *self)
+{
+    bool good = target_scan (&self->target, MIRROR_STATE_MAP, false, s_add_mirrored_maps, self)
+                && s_add_guarded_maps (self);
+    self->has_listed = true;
+    return good;
+}
+
+static bool
+s_promote_listed (s_promotion_t *self, mirror_demand_t demand)
+{
+    size_t count = 0;
+    const char **maps = calloc (json_object_size (self->maps), sizeof *maps);
+    if (!maps)
+        return copy_out_of_memory (self->target.error);
+    for (void *at = json_object_iter (self->maps); at; at = json_object_iter_next (self->maps, at))
+        maps[count++] = json_object_iter_key (at);
+    bool good = mirror_take_over (self->tool, &self->target, maps, count, demand, &self->lacks_data);
+    free (maps);
+    return good;
+}
+
+//  Starts over if a running mirror has added a map since the maps were listed.
+static bool
+s_promote_all (s_promotion_t *self, mirror_demand_t demand)
+{
+    copy_error_t *error = self->target.error;
+    for (unsigned attempt = 0; attempt < LIST_ATTEMPTS; attempt++) {
+        size_t count = json_object_size (self->maps);
+        if (s_promote_listed (self, demand))
+            return true;
+        if (error->status != ZGRID_MISMATCH || !s_list_maps (self) || json_object_size (self->maps) == count)
+            return false;
+        error->status = ZGRID_OK;
+    }
+    return copy_fail (error, ZGRID_MISMATCH,
+                      "nothing has taken over, because a mirror keeps adding maps; stop it, and run this "
+                      "command again");
+}
+
+static bool
 s_promote (s_promotion_t *self)
 {
     const tool_t *tool = self->tool;
     copy_error_t *error = self->target.error;
-    size_t count = 0;
     mirror_demand_t demand = s_options.accepts_loss ? MIRROR_AS_IT_IS : MIRROR_WHOLE;
-    if (!target_scan (&self->target, MIRROR_STATE_MAP, false, s_add_mirrored_maps, self)
-        || !s_add_guarded_maps (self))
+    if (!s_list_maps (self))
         return false;
     for (int at = 0; at < tool->operand_count; at++)
         if (!json_object_get (self->maps, tool->operands[at]))
@@ -531,17 +594,9 @@ s_promote (s_promotion_t *self)
         return copy_fail (
             error, ZGRID_NOTFOUND,
             "nothing has been mirrored into this cluster; name the mirror's target with --server");
-    if (tool->operand_count)
-        return mirror_take_over (tool, &self->target, (const char *const *) tool->operands,
-                                 (size_t) tool->operand_count, demand, &self->lacks_data);
-    const char **maps = calloc (json_object_size (self->maps), sizeof *maps);
-    if (!maps)
-        return copy_out_of_memory (error);
-    for (void *at = json_object_iter (self->maps); at; at = json_object_iter_next (self->maps, at))
-        maps[count++] = json_object_iter_key (at);
-    bool good = mirror_take_over (tool, &self->target, maps, count, demand, &self->lacks_data);
-    free (maps);
-    return good;
+    return tool->operand_count ? mirror_take_over (tool, &self->target, (const char *const *) tool->operands,
+                                                   (size_t) tool->operand_count, demand, &self->lacks_data)
+                               : s_promote_all (self, demand);
 }
 
 COMMAND (promote, HELP_MAPS + 8, 0, -1, "[MAP...] [--accept-data-loss]",

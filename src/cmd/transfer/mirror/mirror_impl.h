@@ -20,6 +20,7 @@ constexpr uint64_t MIRROR_HELD_MAX = 512U << 20;
 
 typedef enum {
     MIRROR_WAITING,   // It has no watch
+    MIRROR_ARRIVING,  // It is new and its changes are held, but the target does not know of it yet
     MIRROR_STREAMING, // Its snapshot is written as it arrives
     MIRROR_JOINING,   // Its changes are held, and the target may have some that have not arrived yet
     MIRROR_FOLLOWING
@@ -41,11 +42,13 @@ typedef struct {
     buf_t saved, applied;
     bool is_incomplete; // The saved cursor must begin with MIRROR_COPYING
     bool is_new;        // The saved cursor must be MIRROR_NEW, and the snapshot is held like other changes
+    bool had_copy;      // Before the present session
     uint64_t cursor_version, saved_at, verified_at;
     uint64_t token, finish_token;
     bool is_reserved; // This session has taken the lock
     bool wrote_without_lock;
-    //  As of the moment when the session last chose all changes
+    //  As of the beginning of the present batch: whether the map is part of it, whether its watch had caught
+    //  up, and the cursor to save after it
     struct {
         bool is_part, was_current;
         buf_t cursor;
@@ -89,9 +92,16 @@ struct mirror_session {
     _Atomic uint64_t stopped_at, wanted_discovery, finished_discovery;
     atomic_bool has_failed;
     pthread_mutex_t mutex;
+    pthread_cond_t wants_discovery;
     pthread_t thread;
     bool is_started;
 };
+
+static inline bool
+mirror_map_is_open (const mirror_map_t *self)
+{
+    return self->phase != MIRROR_WAITING && self->phase != MIRROR_ARRIVING;
+}
 
 static inline uint64_t
 mirror_now (void)
@@ -145,7 +155,16 @@ mirror_map_load (mirror_map_t *self);
 [[nodiscard]] bool
 mirror_map_check (mirror_map_t *self, bool *removes_most);
 
-//  Starts to follow the source, from the saved cursor or with a new copy. It needs the lock.
+//  Starts to hold the changes of a map that the source has just created. It does not involve the target.
+[[nodiscard]] bool
+mirror_map_watch_new (mirror_map_t *self);
+
+//  Adds the map's part to the transaction that records its group. That fails if the map has taken over, and
+//  gives it a cursor if it has none, so that `promote` finds every member of a group.
+[[nodiscard]] bool
+mirror_map_enroll (mirror_map_t *self, mirror_transaction_t *transaction);
+
+//  Starts to follow the source, from the saved cursor or with a new copy. The map must be enrolled.
 [[nodiscard]] bool
 mirror_map_open (mirror_map_t *self);
 
@@ -168,6 +187,19 @@ mirror_map_set_cursor (mirror_map_t *self, buf_t *cursor, bytes_t text);
 //  Looks for keys that the target has lost, if that is due.
 [[nodiscard]] bool
 mirror_map_audit (mirror_map_t *self);
+
+//  mirror_old_hashes.c ----------------------------------------------------------------------------
+
+//  Valid for the changes that had arrived when it was initialized with zeros. The caller clears `elements`.
+typedef struct {
+    bool has_asked, source_has_them;
+    buf_t elements;
+} mirror_old_hashes_t;
+
+//  Turns a string into a hash if the source treats it as one. The entry then points into the state. Fails for
+//  a string that only the target would treat as a hash.
+[[nodiscard]] bool
+mirror_convert_old_hash (mirror_map_t *map, mirror_old_hashes_t *state, copy_entry_t *entry);
 
 //  mirror_apply.c ---------------------------------------------------------------------------------
 

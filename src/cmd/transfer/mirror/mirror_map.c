@@ -89,8 +89,9 @@ s_warn_of_levels (mirror_session_t *session)
                    "fail; run `zgrid upgrade finish` in the source, and then restart "
                    "this mirror");
     if (!s_can_guard (session))
-        tool_warn (session->config->tool, "the target cannot reject other writers yet; run `zgrid upgrade "
-                                          "finish` there, and then restart this mirror");
+        tool_warn (session->config->tool,
+                   "the target cannot reject other writers yet, so --finish would fail; run `zgrid upgrade "
+                   "finish` there, and then restart this mirror");
 }
 
 //  `--replace` confirms the source that the user has seen. If that has since lost its data, the target may
@@ -217,13 +218,6 @@ mirror_map_load (mirror_map_t *self)
                          self->name, self->name);
 }
 
-static bool
-s_fail_cursor_changed (mirror_map_t *self)
-{
-    return copy_fail (&self->session->error, ZGRID_MISMATCH,
-                      "the saved cursor of map %s was changed or deleted", self->name);
-}
-
 //  An operator deletes the cursor to request a new copy, which must also work while the source is idle.
 static bool
 s_verify_cursor (mirror_map_t *self)
@@ -233,7 +227,8 @@ s_verify_cursor (mirror_map_t *self)
         return true;
     self->verified_at = mirror_now ();
     return mirror_state_check (&self->session->target, s_get_cursor (self, &entry))
-           && (entry.version == self->cursor_version || s_fail_cursor_changed (self));
+           && (entry.version == self->cursor_version
+               || mirror_state_fail_changed (&self->session->target, self->name));
 }
 
 //  The condition notices a target that has lost its data or was restored meanwhile, where the cursor would
@@ -247,7 +242,7 @@ s_put_cursor (mirror_map_t *self, bytes_t text)
     int status = zgrid_client_put (self->session->target_client, MIRROR_STATE_MAP, zgrid_str (self->name),
                                    (zgrid_bytes_t) { text.data, text.size }, &options, &entry);
     if (status == ZGRID_MISMATCH || status == ZGRID_NOTFOUND)
-        return s_fail_cursor_changed (self);
+        return mirror_state_fail_changed (&self->session->target, self->name);
     if (!mirror_state_check (&self->session->target, status))
         return false;
     self->cursor_version = entry.version;
@@ -374,6 +369,26 @@ s_check_new_source (mirror_map_t *self)
                self->name, self->name);
 }
 
+//  A copy that has accepted other writers may differ from the source, so it cannot be resumed. That applies
+//  to copies from before the target's upgrade. If the target still cannot reject writers, a new one would not
+//  help.
+static bool
+s_drop_unguarded_cursor (mirror_map_t *self)
+{
+    mirror_session_t *session = self->session;
+    json_auto_t *hello = mirror_state_hello (&session->target);
+    if (!hello || !s_can_guard (session) || mirror_state_lists (hello, "mirrored", self->name))
+        return hello;
+    if (!self->is_checked)
+        tool_warn (
+            session->config->tool,
+            "map %s has accepted other writers in the target, so it is copied again; stop any mirror of it "
+            "that was started before `zgrid upgrade finish`, or with an older tool",
+            self->name);
+    zgrid_watch_destroy (&self->watch);
+    return mirror_map_set_cursor (self, &self->saved, bytes_str (""));
+}
+
 //  Resumes at the saved cursor if that is possible, and otherwise opens a watch with a snapshot.
 static bool
 s_open_watch (mirror_map_t *self, bool *resumed)
@@ -382,7 +397,9 @@ s_open_watch (mirror_map_t *self, bool *resumed)
     zgrid_watch_options_t options = mirror_watch_options (s_text (&self->saved));
     int status = options.cursor ? zgrid_watch_new (&self->watch, session->source, self->name, &options)
                                 : ZGRID_CURSOR_EXPIRED;
-    *resumed = status == ZGRID_OK;
+    if (status == ZGRID_OK && !s_drop_unguarded_cursor (self))
+        return false;
+    *resumed = self->watch;
     bool foreign = status == ZGRID_CLUSTER_MISMATCH || status == ZGRID_MALFORMED;
     //  If the source has restarted without its data, the target may hold the only copy
     if (foreign && !session->config->replace)
@@ -392,7 +409,7 @@ s_open_watch (mirror_map_t *self, bool *resumed)
                           self->name);
     if (foreign && !s_check_new_source (self))
         return false;
-    if (foreign || status == ZGRID_CURSOR_EXPIRED) {
+    if (foreign || status == ZGRID_CURSOR_EXPIRED || (status == ZGRID_OK && !*resumed)) {
         options = mirror_watch_options ("");
         status = zgrid_watch_new (&self->watch, session->source, self->name, &options);
     }
@@ -421,11 +438,21 @@ mirror_map_check (mirror_map_t *self, bool *removes_most)
     bool resumed;
     if (!mirror_map_load (self) || self->is_finished)
         return self->is_finished;
-    if (!s_check_permissions (self, &size) || !s_open_watch (self, &resumed))
+    if (!s_check_permissions (self, &size))
         return false;
-    zgrid_watch_destroy (&self->watch);
     self->extra_keys = 0;
     self->is_late &= size == 0;
+    if (self->phase == MIRROR_ARRIVING) {
+        //  The next session treats it like a map that was there from the start
+        if (size || self->cursor_version)
+            return copy_fail (&session->error, ZGRID_MISMATCH, "the target already has the new map %s",
+                              self->name);
+        self->is_checked = true;
+        return target_check_replaceable (&session->target, self->name);
+    }
+    if (!s_open_watch (self, &resumed))
+        return false;
+    zgrid_watch_destroy (&self->watch);
     if (!target_check_replaceable (&session->target, self->name)
         || (size && !resumed && !target_scan (&session->target, self->name, false, s_count_extra_keys, self)))
         return false;
@@ -444,13 +471,12 @@ mirror_map_check (mirror_map_t *self, bool *removes_most)
                self->name, self->extra_keys, self->extra_keys == 1 ? "" : "s");
 }
 
-//  The watch is opened before extra keys are deleted, so a key that is deleted later still arrives as a
-//  change. The cursor is replaced afterward, so an interruption repeats the deletion.
+//  The watch must be open, so that a key that the source deletes later still arrives as a change.
 static bool
-s_begin_copy (mirror_map_t *self, bool had_copy)
+s_prepare_copy (mirror_map_t *self)
 {
     copy_target_t *target = &self->session->target;
-    if (had_copy) {
+    if (self->had_copy) {
         tool_warn (self->session->config->tool, "cannot resume map %s from a saved cursor; copying it again",
                    self->name);
         self->status.resyncs++;
@@ -465,9 +491,7 @@ s_begin_copy (mirror_map_t *self, bool had_copy)
                 && target_scan (target, self->name, false, s_delete_extra_keys, self)
                 && mirror_flaws_set (target, self->name, MIRROR_DESTROYED, false)
                 && mirror_jobs_forget (target, self->name) && mirror_jobs_note_reported (target, self->name);
-    return mirror_keep_lock_for_write (self) && good
-           && mirror_map_set_cursor (self, &self->applied, bytes_str (zgrid_watch_cursor (self->watch)))
-           && mirror_map_save (self);
+    return mirror_keep_lock_for_write (self) && good;
 }
 
 static void
@@ -477,38 +501,92 @@ s_on_ready (zgrid_watch_t *watch, void *arg)
     ((mirror_map_t *) arg)->has_news = true;
 }
 
+static void
+s_begin_receiving (mirror_map_t *self)
+{
+    const copy_target_t *target = &self->session->target;
+    self->plan = (mirror_plan_t) { &target->secret, .bytes_max = target->value_max / 2 };
+    self->has_news = true;
+    zgrid_watch_on_ready (self->watch, s_on_ready, self);
+}
+
+static bool
+s_start_at_watch (mirror_map_t *self)
+{
+    return mirror_map_set_cursor (self, &self->applied, bytes_str (zgrid_watch_cursor (self->watch)));
+}
+
 bool
-mirror_map_open (mirror_map_t *self)
+mirror_map_watch_new (mirror_map_t *self)
+{
+    zgrid_watch_options_t options = mirror_watch_options ("");
+    if (!mirror_map_check_source (
+            self, zgrid_watch_new (&self->watch, self->session->source, self->name, &options)))
+        return false;
+    self->phase = MIRROR_ARRIVING;
+    s_begin_receiving (self);
+    return s_start_at_watch (self);
+}
+
+bool
+mirror_map_enroll (mirror_map_t *self, mirror_transaction_t *transaction)
+{
+    copy_target_t *target = &self->session->target;
+    mirror_transaction_require (transaction, MIRROR_STATE_MAP, bytes_str (self->name), self->cursor_version);
+    if (mirror_map_is_open (self))
+        return true;
+    self->had_copy = self->cursor_version || self->saved_at;
+    self->is_new = self->is_late && !self->had_copy && !self->session->divides_transactions;
+    bytes_t cursor = bytes_str (self->is_new ? MIRROR_NEW : MIRROR_COPYING);
+    if (!self->cursor_version)
+        mirror_transaction_write (transaction, MIRROR_STATE_MAP, bytes_str (self->name), &cursor, nullptr);
+    target->arg = self;
+    return !self->is_new || mirror_jobs_note_reported (target, self->name); // `promote` may come at any time
+}
+
+//  Giving the cursor a new version makes any commit fail that an earlier session still has under way.
+static bool
+s_claim (mirror_map_t *self)
+{
+    mirror_session_t *session = self->session;
+    session->target.arg = self;
+    return s_save (self, true)
+           && (!s_can_guard (session)
+               || mirror_state_guard (&session->target, self->name, self->cursor_version))
+           && (!session->divides_transactions
+               || mirror_flaws_set (&session->target, self->name, MIRROR_DIVIDED, true))
+           && mirror_keep_locks (session);
+}
+
+static bool
+s_open_waiting (mirror_map_t *self)
 {
     copy_target_t *target = &self->session->target;
     bool resumed;
-    if (!mirror_map_load (self) || self->is_finished)
-        return self->is_finished;
     if (!s_open_watch (self, &resumed) || (!resumed && !target_check_replaceable (target, self->name)))
         return false;
-    bool had_copy = self->cursor_version || self->saved_at,
-         in_snapshot = zgrid_watch_in_snapshot (self->watch);
+    s_begin_receiving (self);
     bytes_t cursor = bytes_str (s_text (&self->saved));
-    self->is_new = self->is_late && !had_copy && !self->session->divides_transactions;
     self->is_incomplete = !self->is_new
-                          && (bytes_strip_prefix (&cursor, MIRROR_COPYING) || !resumed || in_snapshot);
-    self->plan = (mirror_plan_t) { &target->secret, .bytes_max = target->value_max / 2 };
-    target->arg = self;
+                          && (bytes_strip_prefix (&cursor, MIRROR_COPYING) || !resumed
+                              || zgrid_watch_in_snapshot (self->watch));
+    if (!mirror_map_set_cursor (self, &self->applied, cursor) || !s_claim (self))
+        return false;
     const mirror_part_t part = { self->name, .keep_lock = mirror_keep_lock_for_write,
                                  .skip_step = mirror_map_mark_incomplete, .arg = self };
-    if (self->is_new && !mirror_jobs_note_reported (target, self->name)) // `promote` may come at any time
+    //  The old cursor stays until extra keys are deleted, so that an interruption repeats the deletion.
+    return resumed ? mirror_commit_recover (target, &part)
+                   : s_prepare_copy (self) && s_start_at_watch (self) && mirror_map_save (self);
+}
+
+bool
+mirror_map_open (mirror_map_t *self)
+{
+    if (!mirror_map_load (self) || self->is_finished)
+        return self->is_finished;
+    if (!(self->phase == MIRROR_ARRIVING ? s_claim (self) && s_prepare_copy (self) : s_open_waiting (self)))
         return false;
-    //  Giving the cursor a new version makes any commit fail that an earlier session still has under way.
-    if (!mirror_map_set_cursor (self, &self->applied, cursor) || !s_save (self, true)
-        || (s_can_guard (self->session) && !mirror_state_guard (target, self->name, true))
-        || (self->session->divides_transactions
-            && !mirror_flaws_set (target, self->name, MIRROR_DIVIDED, true))
-        || !mirror_keep_locks (self->session)
-        || !(resumed ? mirror_commit_recover (target, &part) : s_begin_copy (self, had_copy)))
-        return false;
-    self->phase = in_snapshot && !self->is_new ? MIRROR_STREAMING : MIRROR_JOINING;
-    self->has_news = true;
-    zgrid_watch_on_ready (self->watch, s_on_ready, self);
+    self->phase = zgrid_watch_in_snapshot (self->watch) && !self->is_new ? MIRROR_STREAMING : MIRROR_JOINING;
     mirror_map_publish (self);
     return true;
 }
