@@ -83,7 +83,7 @@ class Zgrid:
         #  The tool must not save anything in the user's own configuration
         tool = ['env', f'XDG_CONFIG_HOME={home}', self.bench.program ('zgrid'), 'keys']
         processes.output ([*tool, 'new', keys, '--members', '127.0.0.1', '--key', admin])
-        processes.output ([*tool, 'user', 'app', 'read,write:*', '--folder', keys, '--members', '127.0.0.1', '--key', app])
+        processes.output ([*tool, 'user', 'app', 'read,write:*', '--dir', keys, '--members', '127.0.0.1', '--key', app])
         with open (app) as file:
             fields = dict (line.split () for line in file)
         curve = ('-a', fields ['secret'], '-s', fields ['server'])

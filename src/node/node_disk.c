@@ -103,7 +103,7 @@ s_check_create (zgrid_node_t *self)
                       self->disk.folder.path);
 }
 
-//  With --new-folder a copy belongs to a new member. The cluster expects no vote and no copy of its id, so
+//  With --new-member a copy belongs to a new member. The cluster expects no vote and no copy of its id, so
 //  all that the folder has is a head start, as for a member that was removed (ADR 43).
 static bool
 s_is_renewed (const zgrid_node_t *self)

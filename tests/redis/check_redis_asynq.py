@@ -33,7 +33,7 @@ def scenario():
         play("one", grid.up().address)
     with SecuredSite() as site:
         key = site.path("asynq.key")
-        tool("keys", "user", "asynq", "read,write:default", "publish,subscribe:asynq:*", "--folder", site.keys,
+        tool("keys", "user", "asynq", "read,write:default", "publish,subscribe:asynq:*", "--dir", site.keys,
              "--members", HOSTS, "--key", key)
         with open(key, encoding="ascii") as file:
             secret = dict(line.split() for line in file)["secret"]

@@ -76,7 +76,7 @@ def scenario():
         certificate = os.path.join(keys, "tls.crt")
         if not os.path.exists(certificate):
             servers.absent("OpenSSL")
-        tool("keys", "user", "app", "read,write:default", "monitor", "--folder", keys, *MEMBERS, "--key", app)
+        tool("keys", "user", "app", "read,write:default", "monitor", "--dir", keys, *MEMBERS, "--key", app)
         with open(app, encoding="ascii") as file:
             secret = dict(line.split() for line in file)["secret"]
         with Cluster(copies=1, sets={"node.keys": keys, "gateway.pop_lease": LEASE_MS}, context=context_of(admin)) as cluster:

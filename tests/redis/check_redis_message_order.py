@@ -119,7 +119,7 @@ def play(grid, **login):
 
 
 def make_user(keys, name, *rights):
-    tool("keys", "user", name, *rights, "--folder", keys, *MEMBERS, "--key", keys + name)
+    tool("keys", "user", name, *rights, "--dir", keys, *MEMBERS, "--key", keys + name)
     with open(keys + name, encoding="ascii") as file:
         return {"username": name, "password": dict(line.split() for line in file)["secret"]}
 

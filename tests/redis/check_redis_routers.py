@@ -142,7 +142,7 @@ def scenario():
         os.environ["XDG_CONFIG_HOME"] = folder
         keys, admin, app = (os.path.join(folder, name) for name in ("keys", "admin.key", "app.key"))
         tool("keys", "new", keys, *MEMBERS, "--key", admin)
-        tool("keys", "user", "app", "admin", "--folder", keys, *MEMBERS, "--key", app)
+        tool("keys", "user", "app", "admin", "--dir", keys, *MEMBERS, "--key", app)
         with open(app, encoding="ascii") as file:
             secret = dict(line.split() for line in file)["secret"]
         with Grid(shared=True, sets={"node.keys": keys, **settings}, context=context_of(admin)) as grid:

@@ -108,7 +108,7 @@ def scenario():
     #  On a busy machine, SCRIPT can exceed the CPU time that the default limit allows.
     with JobSite({"gateway.script_steps": 10 ** 9}) as site:
         watcher_key = site.path("watcher.key")
-        tool("keys", "user", "watcher", "monitor", "--folder", site.keys, "--members", HOSTS, "--key", watcher_key)
+        tool("keys", "user", "watcher", "monitor", "--dir", site.keys, "--members", HOSTS, "--key", watcher_key)
         site.serve()
         with login(site, "n2", "jobs", site.path("jobs.key")) as app, login(site, "n2", "admin", site.admin_key) as admin:
             app.value("CLIENT", "SETNAME", "billing")

@@ -120,7 +120,7 @@ def with_keys():
     with tempfile.TemporaryDirectory() as folder:
         keys, key = os.path.join(folder, "keys"), os.path.join(folder, "admin.key")
         run([BUILD + "/zgrid", "keys", "new", keys, "--members", "127.0.3.1", "--key", key])
-        run([BUILD + "/zgrid", "keys", "user", "app", "read:default", "--folder", keys, "--members", "127.0.3.1",
+        run([BUILD + "/zgrid", "keys", "user", "app", "read:default", "--dir", keys, "--members", "127.0.3.1",
              "--key", key + ".app"])
         with open(key + ".app", encoding="ascii") as file:
             secret = dict(line.split() for line in file)["secret"]

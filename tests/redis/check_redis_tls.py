@@ -48,7 +48,7 @@ def scenario():
         tool("keys", "new", keys, *MEMBERS, "--key", admin)
         if not os.path.exists(os.path.join(keys, "tls.crt")):
             servers.absent("OpenSSL")
-        tool("keys", "user", "app", "read,write:default", "monitor", "--folder", keys, *MEMBERS, "--key", app)
+        tool("keys", "user", "app", "read,write:default", "monitor", "--dir", keys, *MEMBERS, "--key", app)
         with open(app, encoding="ascii") as file:
             secret = dict(line.split() for line in file)["secret"]
         with Cluster(copies=1, sets={"node.keys": keys}, context=context_of(admin)) as cluster:

@@ -131,7 +131,7 @@ class JobSite(SecuredSite):
     def __init__(self, sets=(), **options):
         super().__init__(sets, **options)
         key = self.path("jobs.key")
-        tool("keys", "user", "jobs", *self.permissions, "--folder", self.keys, "--members", HOSTS, "--key", key)
+        tool("keys", "user", "jobs", *self.permissions, "--dir", self.keys, "--members", HOSTS, "--key", key)
         with open(key, encoding="ascii") as file:
             self.password = next(line.split()[1] for line in file if line.startswith("secret"))
         self.login = "jobs:%s@" % self.password

@@ -372,7 +372,7 @@ disk_t *
 //  The same for a disk that a process is using.
 disk_t *
     disk_copy_running (const disk_t *self);
-//  That copy's next start is one with --new-folder, which gives it this id.
+//  That copy's next start is one with --new-member, which gives it this id.
 void
     disk_renew (disk_t *self, uint64_t member);
 typedef struct {

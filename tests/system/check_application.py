@@ -30,7 +30,7 @@ class Operator:
         users = {"all": ["admin"], "shop": ["monitor", "read:shop"], "metrics": ["monitor"], "loader": ["read,write:small"]}
         for user, rights in users.items():
             key = site.path(user + ".key")
-            tool("keys", "user", user, *rights, "--folder", site.keys, "--members", HOSTS, "--key", key)
+            tool("keys", "user", user, *rights, "--dir", site.keys, "--members", HOSTS, "--key", key)
             with open(key, encoding="ascii") as file:
                 self.secrets[user] = next(line.split()[1] for line in file if line.startswith("secret"))
         for name, node in site.nodes.items():

@@ -165,7 +165,7 @@ def add_worker(site):
     """Returns a URL with the secret of a new user, who may use every map of this test except "secret"."""
     key_file, first = site.path("worker.key"), site.nodes["n1"]
     tool("keys", "user", "worker", *("read,write:" + name for name in MAPS),
-         "--folder", site.keys, "--members", HOSTS, "--key", key_file)
+         "--dir", site.keys, "--members", HOSTS, "--key", key_file)
     with open(key_file, encoding="ascii") as file:
         secret = next(line.split()[1] for line in file if line.startswith("secret"))
     return "zgrids://worker:%s@%s:%d/?ca=%s/tls.crt" % (secret, first.host, first.client_port, site.keys)

@@ -240,7 +240,7 @@ def make_lacking(folder, keys):
     files = {right: os.path.join(folder, "no-%s.key" % right) for right in (*RIGHTS, "admin")}
     for lacks, file in files.items():
         words = [word for right, word in RIGHTS.items() if right != lacks]
-        tool("keys", "user", "no-" + lacks, *words, "read,write:own", "--folder", keys, "--members", "127.0.0.1", "--key", file)
+        tool("keys", "user", "no-" + lacks, *words, "read,write:own", "--dir", keys, "--members", "127.0.0.1", "--key", file)
     return files
 
 
@@ -374,7 +374,7 @@ def main():
         keys, admin, reader = (os.path.join(folder, name) for name in ("keys", "admin.key", "reader.key"))
         os.environ["XDG_CONFIG_HOME"] = os.path.join(folder, "config")
         tool("keys", "new", keys, "--members", "127.0.0.1", "--key", admin)
-        tool("keys", "user", "reader", "read:*", "--folder", keys, "--members", "127.0.0.1", "--key", reader)
+        tool("keys", "user", "reader", "read:*", "--dir", keys, "--members", "127.0.0.1", "--key", reader)
         lacking = make_lacking(folder, keys)
         with Cluster(copies=2, sets={"node.keys": keys}, context=context_of(admin), profile="lan") as cluster:
             cluster.add("n1", "n2", "n3")

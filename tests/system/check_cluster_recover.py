@@ -120,7 +120,7 @@ def refounded(cluster):
     status = batch(first, "PUT", [b"other%d" % number for number in range(8)], b"x")
     check(all(answer[0] in (zgp.UNAVAILABLE, zgp.TIMEOUT, zgp.TRYAGAIN, zgp.MAYBE) for answer in status.values()),
           "PUT without a majority: %s" % status)
-    done(first, "recover", "--refound", "--accept-data-loss")
+    done(first, "recover", "--force-quorum", "--accept-data-loss")
 
     def served():
         """What is served: everything, once the dead members' leases are over."""

@@ -133,7 +133,7 @@ def catch_up(site, context, cursor):
 def scenario():
     with SecuredSite(profile="lan") as site:
         key = site.path("reader.key")
-        tool("keys", "user", "reader", "read:" + MAP, "--folder", site.keys, "--members", HOSTS, "--key", key)
+        tool("keys", "user", "reader", "read:" + MAP, "--dir", site.keys, "--members", HOSTS, "--key", key)
         site.begin_all()
         site.wait_safe(3)
         with context_of(key) as reader:

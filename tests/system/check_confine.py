@@ -68,7 +68,7 @@ def play_in(folder):
         cluster.add(*NAMES)
         hosts = ",".join(node.host for node in cluster.nodes.values())
         tool("keys", "new", keys, "--members", hosts, "--key", admin)
-        tool("keys", "user", "app", "read,write:default", "monitor", "--folder", keys, "--members", hosts, "--key", app)
+        tool("keys", "user", "app", "read,write:default", "monitor", "--dir", keys, "--members", hosts, "--key", app)
         cluster.context.destroy()
         cluster.context = context_of(admin)
         with open(app, encoding="ascii") as file:

@@ -61,9 +61,9 @@ def make_users(machines):
     """Users with a key, for pyzmq and the tool, and one with a password, for redis-cli."""
     first = machines[0]
     first.run("for name in python tool; do\n"
-              "    zgrid keys user $name read,write:$name --folder /etc/zgrid/keys --key $name.key\n"
+              "    zgrid keys user $name read,write:$name --dir /etc/zgrid/keys --key $name.key\n"
               "done\n"
-              "echo 'open sesame' | zgrid keys user redis read,write:default --folder /etc/zgrid/keys --password\n"
+              "echo 'open sesame' | zgrid keys user redis read,write:default --dir /etc/zgrid/keys --password\n"
               "cp /etc/zgrid/keys/tls.crt .\n")
     first.run("for m in %s; do tar -C /etc -c zgrid | ssh $m tar -C /etc -x; done\nzgrid reload\n"
               % " ".join(machine.address for machine in machines[1:]))

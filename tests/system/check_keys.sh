@@ -57,14 +57,14 @@ fi
 sum=$(cat "$keys/cluster.key" "$keys/users" "$own" | sha256sum)
 says "already exists" "$zgrid" keys new "$keys"
 says "already exists" "$zgrid" keys new "$keys" --key "$folder/other.key"
-says "unknown permission" "$zgrid" keys user app reed:x --folder "$keys" --key "$folder/app.key"
-says "first used on line" "$zgrid" keys user admin read:x --folder "$keys" --key "$folder/app.key"
-says "letters, digits" "$zgrid" keys user ../app read:x --folder "$keys"
+says "unknown permission" "$zgrid" keys user app reed:x --dir "$keys" --key "$folder/app.key"
+says "first used on line" "$zgrid" keys user admin read:x --dir "$keys" --key "$folder/app.key"
+says "letters, digits" "$zgrid" keys user ../app read:x --dir "$keys"
 is "files after mistakes" "$sum" "$(cat "$keys/cluster.key" "$keys/users" "$own" | sha256sum)"
 [ -e "$folder/app.key" ] && echo "a key file is left of a user who was refused" && failed=1
 
 #  A user's public key stands in the file of users, and in the options for other languages
-"$zgrid" keys user app read,write:carts monitor --folder "$keys" --key "$folder/app.key" > /dev/null \
+"$zgrid" keys user app read,write:carts monitor --dir "$keys" --key "$folder/app.key" > /dev/null \
     || failed=1
 public=$("$zgrid" keys show "$folder/app.key" | sed -n 's/^key *//p')
 is "line of app" "app key=$public read,write:carts monitor" "$(tail -1 "$keys/users")"
@@ -77,20 +77,20 @@ is "options of sockets" "ZMQ_CURVE_SERVERKEY 40 ZMQ_CURVE_PUBLICKEY 40 ZMQ_CURVE
     "$(tr '\n' ' ' < "$folder/z85" | sed 's/ $//')"
 "$zgrid" --json keys show "$folder/app.key" | grep -q '"user":"app"' || { echo "no JSON"; failed=1; }
 
-echo "open sesame" | "$zgrid" keys user report read:* --password --folder "$keys" > /dev/null || failed=1
+echo "open sesame" | "$zgrid" keys user report read:* --password --dir "$keys" > /dev/null || failed=1
 tail -1 "$keys/users" | grep -q '^report password=\$argon2id\$v=19\$m=19456,t=2,p=1\$[^ ]* read:\*$' \
     || { echo "no hash in: $(tail -1 "$keys/users")"; failed=1; }
-says "no password on standard input" "$zgrid" keys user other read:x --password --folder "$keys"
+says "no password on standard input" "$zgrid" keys user other read:x --password --dir "$keys"
 sum=$(sha256sum < "$keys/users")
 head -c 1024 /dev/zero | tr '\0' x > "$folder/long"
-if "$zgrid" keys user long read:x --password --folder "$keys" < "$folder/long" 2> "$folder/said"; then
+if "$zgrid" keys user long read:x --password --dir "$keys" < "$folder/long" 2> "$folder/said"; then
     echo "a password of 1,024 bytes is cut"
     failed=1
 fi
 grep -q "too long; the maximum is 1023 bytes" "$folder/said" || { cat "$folder/said"; failed=1; }
 is "users after that" "$sum" "$(sha256sum < "$keys/users")"
 (head -c 1023 "$folder/long"; echo) \
-    | "$zgrid" keys user long read:x --password --folder "$keys" > /dev/null || failed=1
+    | "$zgrid" keys user long read:x --password --dir "$keys" > /dev/null || failed=1
 
 #  Settings that are the same for all members
 "$zgrid" keys new "$folder/net" --members a,10.0.0.2,c --key "$folder/net.key" > /dev/null || failed=1

@@ -167,7 +167,7 @@ def replace_server(cluster, keys, admin):
     for name in NAMES:
         restart(cluster, name, *flags)
     cluster.wait_safe(3)
-    tool("keys", "server", "update", admin, "--folder", keys)
+    tool("keys", "server", "update", admin, "--dir", keys)
     node = cluster.nodes["n1"]
     addresses = {address for address in addresses_of(node) if address.startswith(node.host)}
     with member_context(keys, old) as before, member_context(keys, admin) as after:

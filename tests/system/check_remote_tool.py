@@ -43,7 +43,7 @@ class Remote:
 
 def add_user(site, name, *permissions):
     key = site.path(name + ".key")
-    tool("keys", "user", name, *permissions, "--folder", site.keys, "--members", HOSTS, "--key", key)
+    tool("keys", "user", name, *permissions, "--dir", site.keys, "--members", HOSTS, "--key", key)
     return key
 
 

@@ -185,7 +185,7 @@ def refuses_folders(disk):
     copy = disk.data + ".copy"
     shutil.copytree(disk.data, copy)
     refused(disk, r"%s\.copy was copied\. If the original .*, start once with --adopt" % path, folder=copy)
-    refused(disk, "was not copied from a cluster member: start with --adopt", "--new-folder", folder=copy)
+    refused(disk, "was not copied from a cluster member: start with --adopt", "--new-member", folder=copy)
     logs = [os.path.join(copy, name) for name in os.listdir(copy) if name.startswith("log-")]
     for log in logs:
         os.rename(log, os.path.join(copy, "was-" + os.path.basename(log)))

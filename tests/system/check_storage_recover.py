@@ -1,6 +1,6 @@
 #!/usr/bin/python3 -B
 """check_storage_recover: folders that are not in sync are of use. `zgrid recover` goes on from a copy that had left the set,
-and a copied folder that is started with --new-folder becomes a new member that receives only what it lacks.
+and a copied folder that is started with --new-member becomes a new member that receives only what it lacks.
 
 SPDX-License-Identifier: MPL-2.0
 """
@@ -71,14 +71,14 @@ def joins_with_a_copy(site):
     third = site.start("n3", "--data-dir", site.path("n3"))
     check(third.process.wait(timeout=60) != 0 and "--new-member adds this node to that same cluster" in site.said("n3"),
           "a copy is not refused in words")
-    site.start("n3", "--data-dir", site.path("n3"), "--new-folder").ready()
+    site.start("n3", "--data-dir", site.path("n3"), "--new-member").ready()
     site.wait_healed(3)
     joined = wait("three members", lambda: len(found := site.ids()) == 3 and found, 60)
     check(ids.items() < joined.items(), "the members were %r, and are %r" % (ids, joined))
     received = wait("statistics", lambda: third.ask(10, "STATS"), 60).value["move_bytes_in"]
     check(received < KEYS * VALUE / 2, "it has received %d bytes" % received)
     site.end("n3")
-    site.start("n3", "--data-dir", site.path("n3"), "--new-folder").ready()  # It is no copy any more
+    site.start("n3", "--data-dir", site.path("n3"), "--new-member").ready()  # It is no copy any more
     site.wait_healed(3)
     wait("it is the same member", lambda: site.ids() == joined, 60)
     wait("its copy lacks the entry that was removed",

@@ -254,7 +254,7 @@ def check_keys(folder):
     users = {}
     for name, rights in ("app", "publish,subscribe:*"), ("news", "subscribe:news*"):
         file = os.path.join(folder, name + ".key")
-        tool("keys", "user", name, rights, "--folder", keys, "--members", HOST, "--key", file)
+        tool("keys", "user", name, rights, "--dir", keys, "--members", HOST, "--key", file)
         users[name] = words_of(file)
     with server("--set", "node.keys=" + keys) as words:
         port = int(words["client"].rsplit(":", 1)[1])
@@ -356,7 +356,7 @@ def check_two_server_keys(folder):
     keys, file = os.path.join(folder, "keys"), os.path.join(folder, "news.key")
     old = words_of(file)
     tool("keys", "server", "add", keys)
-    tool("keys", "server", "update", file, "--folder", keys)
+    tool("keys", "server", "update", file, "--dir", keys)
     check(old["server"] != words_of(file)["server"], "the key file is as it was")
     for optional in "no", "yes":
         with server("--set", "node.keys=" + keys, "--set", "node.keys_optional=" + optional, "--set",

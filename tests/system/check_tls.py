@@ -48,7 +48,7 @@ class Node:
         if not os.path.exists(self.file("tls.crt")):
             print("this build of zgrid does not support TLS")
             sys.exit(77)
-        tool("keys", "user", "app", "read,write:default", "monitor", "--folder", self.keys, "--members", HOST, "--key", key)
+        tool("keys", "user", "app", "read,write:default", "monitor", "--dir", self.keys, "--members", HOST, "--key", key)
         with open(key, encoding="ascii") as file:
             self.secret = dict(line.split() for line in file)["secret"]
         self.log = os.path.join(folder, "log")
@@ -214,8 +214,8 @@ def get(node, path, user=None, sealed=True):
 
 
 def check_http(node):
-    tool("keys", "user", "other", "read:*", "--folder", node.keys, "--members", HOST, "--key", node.folder + "/other.key")
-    done = subprocess.run([BUILD + "/zgrid", "keys", "user", "ann", "monitor", "--password", "--folder", node.keys],
+    tool("keys", "user", "other", "read:*", "--dir", node.keys, "--members", HOST, "--key", node.folder + "/other.key")
+    done = subprocess.run([BUILD + "/zgrid", "keys", "user", "ann", "monitor", "--password", "--dir", node.keys],
                           input="sesame\n", text=True, check=True, stdout=subprocess.DEVNULL)
     check(done.returncode == 0, done)
     node.reload()

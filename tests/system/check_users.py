@@ -111,7 +111,7 @@ def check_guessers(port, server, keys):
     guessers, end, passed = Guessers(port), time.monotonic() + int(os.environ.get("GUESS_SECONDS", "0")), []
     while len(passed) < 8 or time.monotonic() < end:
         name = "newcomer%d" % len(passed)  # A password that is not cached yet
-        tool("keys", "user", name, "read:*", "--password", "--folder", keys, said="sesame\n")
+        tool("keys", "user", name, "read:*", "--password", "--dir", keys, said="sesame\n")
         tool(*server, "reload")
         user = Redis(port, "127.0.0.%d" % (20 if len(passed) % 2 else 1))
         check(user.ask("PING").startswith(b"-NOAUTH"), "a stranger is served")
@@ -226,7 +226,7 @@ def check_reload(server, folder, app, port, boss):
 def add_user(keys, name, *rights):
     """Returns his secret."""
     key = os.path.join(os.path.dirname(keys), name + ".key")
-    tool("keys", "user", name, *rights, "--folder", keys, "--members", "127.0.0.1", "--key", key)
+    tool("keys", "user", name, *rights, "--dir", keys, "--members", "127.0.0.1", "--key", key)
     with open(key, encoding="ascii") as file:
         return dict(line.split() for line in file)["secret"]
 
@@ -265,7 +265,7 @@ def main():
         add_user(keys, "almost", "read,write:*", "monitor")
         secrets = {name: add_user(keys, name, right, "read,write:other")
                    for name, right in (("reader", "read:default"), ("writer", "write:default"))}
-        tool("keys", "user", "report", "read:*", "--password", "--folder", keys, said="sesame\n")
+        tool("keys", "user", "report", "read:*", "--password", "--dir", keys, said="sesame\n")
         with open(os.path.join(keys, "users"), "a", encoding="ascii") as file:
             file.write("quick password=%s read:*\n" % QUICK)
         node = subprocess.Popen([BUILD + "/zgridd", "--name", "n1", "--client", "tcp://127.0.0.1:0", "--set",

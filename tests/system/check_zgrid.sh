@@ -386,10 +386,8 @@ for words in "foo bar" "foo bar EX 10"; do
     is "set $words: exit status" 2 "$code"
     matches "set $words suggests put, even without a server" ".*use: zgrid put KEY VALUE" "$(err)"
 done
-for option in --force-quorum --refound; do
-    run tool recover $option
-    matches "recover $option asks for confirmation" ".*rerun with --accept-data-loss to confirm" "$(err)"
-done
+run tool recover --force-quorum
+matches "recover --force-quorum asks for confirmation" ".*rerun with --accept-data-loss to confirm" "$(err)"
 
 #  ---- A process that may open few files
 few () {

@@ -184,7 +184,7 @@ warns 'did map two ttl 10000 idle 300000 max_bytes 67108864 events put,evict' \
 does 0 'did map two reset' map reset two
 does 0 'did drain n2' drain n2 --no-wait
 warns 'did recover 3 accept-data-loss' recover 3 --accept-data-loss
-warns 'did refound accept-data-loss' recover --refound --accept-data-loss
+warns 'did refound accept-data-loss' recover --force-quorum --accept-data-loss
 does 0 '{"status":"OK","text":"did drain n2"}' drain n2 --json --no-wait
 does 0 'did drain n2 cancel' drain --cancel n2
 does 0 '0 moves' rebalance --no-wait
@@ -192,8 +192,8 @@ does 0 '0 moves' rebalance --resume --rate 0 --no-wait
 does 0 '{"status":"OK","moves":0}' rebalance --pause --json
 does 0 '' rebalance --pause
 does 0 'balanced' rebalance --wait 60000
-for wrong in 'set copies many' 'set on_lost maybe' 'set colour red' 'recover 3' 'recover --refound' \
-    'recover 3 --refound --accept-data-loss' 'recover x --accept-data-loss' 'map create' 'map list x' \
+for wrong in 'set copies many' 'set on_lost maybe' 'set colour red' 'recover 3' 'recover --force-quorum' \
+    'recover 3 --force-quorum --accept-data-loss' 'recover x --accept-data-loss' 'map create' 'map list x' \
     'map set' 'map set m' \
     'map set m ttl' 'map set m ttl 5 idle' 'map set m ttl soon' 'map set m idle 5x' 'map set m colour red' \
     'map set m max_bytes -1' 'map set m events put,put' 'map set m policy fifo' \

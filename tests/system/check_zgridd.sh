@@ -292,10 +292,7 @@ run "$ZGRIDD" --help
 is "--help: exit status" 0 "$code"
 is "--help" 1 "$(grep -c '^usage: zgridd' "$folder/out")"
 is "--help fits 100 columns" "" "$(out | awk 'length > 100')"
-run "$ZGRIDD" --data-dir "$folder/data" --new-folder --print-config
-old_names=$(out)
 run "$ZGRIDD" --data-dir "$folder/data" --new-member --print-config
-is "--data-dir and --new-member are aliases" "$old_names" "$(out)"
 is "--data-dir sets storage.path" 1 "$(out | grep -c "path = \"$folder/data\"")"
 
 sum_up

@@ -196,7 +196,7 @@ def sealed(*more_permissions):
     with tempfile.TemporaryDirectory() as folder:
         keys, key, certificate = (os.path.join(folder, name) for name in ("keys", "app.key", "keys/tls.crt"))
         tool("new", keys, "--members", "127.0.0.1", "--key", os.path.join(folder, "admin.key"))
-        tool("user", "app", "read,write,publish:*", "subscribe:news*", *more_permissions, "--folder", keys,
+        tool("user", "app", "read,write,publish:*", "subscribe:news*", *more_permissions, "--dir", keys,
              "--members", "127.0.0.1", "--key", key)
         with open(key, encoding="ascii") as file:
             secret = dict(line.split() for line in file)["secret"]

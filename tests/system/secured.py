@@ -20,7 +20,7 @@ class SecuredSite(Site):
         os.environ["XDG_CONFIG_HOME"] = self.path("config")
         hosts = ",".join(node.host for node in self.nodes.values()) if self.net else HOSTS
         tool("keys", "new", self.keys, "--members", hosts, "--key", self.admin_key)
-        tool("keys", "user", "app", "read,write,lock:*", "--folder", self.keys, "--members", hosts, "--key", self.app_key)
+        tool("keys", "user", "app", "read,write,lock:*", "--dir", self.keys, "--members", hosts, "--key", self.app_key)
         self.flags += ["--set", "node.keys=" + self.keys]
         self.context.destroy()
         self.context = context_of(self.admin_key)

@@ -69,12 +69,11 @@ static const char s_help[] =
     "  -h, --help            Show this help\n"
     "\n"
     "Persistence:\n"
-    "  --data-dir DIR        Store data in DIR. Alias: --path. The default is ./zgrid-HOST-PORT, named\n"
-    "                        after the client address; with port 0, data is kept only in memory\n"
+    "  --data-dir DIR        Store data in DIR. The default is ./zgrid-HOST-PORT, named after the\n"
+    "                        client address; with port 0, data is kept only in memory\n"
     "  --in-memory           Write no files. The data is lost when the server stops\n"
     "  --adopt               Start from a copied directory whose original will never be used again\n"
-    "  --new-member          Join the cluster that a copied directory came from, as a new member.\n"
-    "                        Alias: --new-folder\n"
+    "  --new-member          Join the cluster that a copied directory came from, as a new member\n"
     "  --accept-data-loss    Start despite corrupt files, discarding what cannot be read\n"
     "\n"
     "Cluster:\n"
@@ -141,10 +140,8 @@ static const struct {
     { "insecure", "node.insecure", "true" },
     { "bootstrap", "cluster.bootstrap", "true" },
     { "witness", "node.witness", "true" },
-    { "path", "storage.path", NULL },
     { "data-dir", "storage.path", NULL },
     { "adopt", "storage.adopt", "true" },
-    { "new-folder", "storage.new_folder", "true" },
     { "new-member", "storage.new_folder", "true" },
     { "accept-data-loss", "storage.accept_loss", "true" },
     { "in-memory", "storage.path", "" },
@@ -164,13 +161,9 @@ s_options (struct option *options)
         { "help", no_argument, NULL, HELP },
         { NULL, 0, NULL, 0 },
     };
-    for (size_t at = 0; at < SHORTS; at++) {
-        //  An alias follows its flag and shares its value, so that getopt accepts their common prefixes
-        bool alias = at && strcmp (s_shorts[at].setting, s_shorts[at - 1].setting) == 0;
-        options[at] = (struct option) { s_shorts[at].flag,
-                                        s_shorts[at].value ? no_argument : required_argument, NULL,
-                                        alias ? options[at - 1].val : SHORT + (int) at };
-    }
+    for (size_t at = 0; at < SHORTS; at++)
+        options[at] = (struct option) { s_shorts[at].flag, s_shorts[at].value ? no_argument : required_argument,
+                                        NULL, SHORT + (int) at };
     memcpy (options + SHORTS, longs, sizeof longs);
 }
 

@@ -216,7 +216,7 @@ COMMAND (recover, HELP_ADMIN + 9, 0, 1,
          .while_starting = s_recover_while_starting,
          OPTIONS (FLAG ("all", s_options.all, "Recover all lost partitions"),
                   FLAG ("force-quorum", s_options.refound,
-                        "Force a new quorum with this server as the only voter", .alias = "refound"),
+                        "Force a new quorum with this server as the only voter"),
                   FLAG ("accept-data-loss", s_options.accept_data_loss,
                         "Confirm that the lost replicas' data is discarded permanently")))
 {

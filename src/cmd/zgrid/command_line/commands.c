@@ -73,7 +73,7 @@ options_find (const tool_command_t *command, const char *name)
 {
     size_t size = strcspn (name, "=");
     for (tool_option_t *option = NULL; (option = options_next (command, option));)
-        if (s_equals (option->name, name, size) || s_equals (option->alias, name, size))
+        if (s_equals (option->name, name, size))
             return option;
     return NULL;
 }

@@ -17,7 +17,6 @@ typedef struct {
     uint64_t max;
     const char *expected; // Describes a valid number
     const char *about, *default_text;
-    const char *alias;         // Another name for the option, or NULL
     const char *excludes;      // An option that cannot be combined with this one
     const char *overridden_by; // A flag with which this option has no effect
     bool needs_unit;           // A TTL, lease or delay; see tool_check_time_unit

@@ -43,8 +43,6 @@ s_print_options (tool_option_t *option, const char *only)
                         option->about);
         if (option->default_text)
             text_table_add (&table, "\t\t(default: %s)\n", option->default_text);
-        if (option->alias)
-            text_table_add (&table, "\t--%s\tSame as --%s\n", option->alias, option->name);
     }
     text_table_print (&table, stdout);
 }
