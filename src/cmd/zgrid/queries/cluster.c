@@ -228,7 +228,7 @@ cluster_await_conversion (tool_t *self)
         int status;
         json_auto_t *tree = cluster_fetch_current (self->client, self->map, &status);
         double waited = progress_now () - began;
-        if (!tree || !cluster_has_old_hashes (tree))
+        if (!tree || !cluster_number (tree, "converting"))
             return;
         if (waited >= wait_seconds) {
             tool_warn (self,
