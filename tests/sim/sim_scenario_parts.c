@@ -175,7 +175,8 @@ s_begin (void)
     s_add (OP_PUT, "0", "value", nullptr);
     s_add (OP_PUT, "1", "value", &(options_t) { .given = OPT_px, .time = S_TTL_MS });
     const process_t *gateway = s_state.gateway;
-    commit_port_t port = { s_enqueue, &s_state.of_commit, s_state.sim->plan.partitions, s_state.tags, gateway->id, 1 };
+    commit_port_t port = { s_enqueue,    &s_state.of_commit, s_state.sim->plan.partitions,
+                           s_state.tags, gateway->id,        1 };
     uint64_t now = process_local (gateway);
     commit_request_t request = { .records = { s_state.records_count, buf_bytes (&s_state.records) },
                                  .until = now + 5000,
@@ -318,7 +319,8 @@ static int64_t
 s_ask_about (op_t op, const char *key, const char *command, const reply_t *reply)
 {
     char words[64];
-    snprintf (words, sizeof words, "%s %.*s", command, (int) reply->value.bytes.size, reply->value.bytes.data);
+    snprintf (words, sizeof words, "%s %.*s", command, (int) reply->value.bytes.size,
+              reply->value.bytes.data);
     reply_t answer = s_call (op, key, words);
     return answer.status == ZGRID_OK ? answer.value.integer : -1;
 }
@@ -333,7 +335,8 @@ s_execution_is_late (void)
     uint32_t count;
     reply_t added, filled, popped;
     if (!mp_array (&replies, &count) || wire_next_reply (&replies, &added) != WIRE_RECORD
-        || wire_next_reply (&replies, &filled) != WIRE_RECORD || wire_next_reply (&replies, &popped) != WIRE_RECORD) {
+        || wire_next_reply (&replies, &filled) != WIRE_RECORD
+        || wire_next_reply (&replies, &popped) != WIRE_RECORD) {
         sim_fail (s_state.sim, "the replies of the trial are missing");
         return;
     }
@@ -350,10 +353,12 @@ s_execution_is_late (void)
 static const struct {
     const char *rule;
     void (*run) (void);
-} s_scenarios[] = { { "parts_resolved", s_committer_vanishes }, { "parts_excluded", s_preparation_is_late },
-                    { "parts_release", s_reply_is_lost },       { "parts_decided", s_decision_is_lost },
-                    { "parts_floor", s_decision_has_one_replica }, { "parts_listed", s_size_follows },
-                    { "parts_moment", s_execution_is_late },    { "parts_random", s_execution_is_late } };
+} s_scenarios[] = {
+    { "parts_resolved", s_committer_vanishes },    { "parts_excluded", s_preparation_is_late },
+    { "parts_release", s_reply_is_lost },          { "parts_decided", s_decision_is_lost },
+    { "parts_floor", s_decision_has_one_replica }, { "parts_listed", s_size_follows },
+    { "parts_moment", s_execution_is_late },       { "parts_random", s_execution_is_late }
+};
 static constexpr size_t S_SCENARIOS = sizeof s_scenarios / sizeof s_scenarios[0];
 
 //  ------------------------------------------------------------------------------------------------

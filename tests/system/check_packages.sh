@@ -105,8 +105,8 @@ sys.exit(subprocess.call(["sh", sys.argv[2], "purge"], stdin=keyboard))' \
 }
 script postrm purge
 is "an unused installation leaves nothing" "" "$(files)"
-for file in etc/zgrid/zgrid.conf etc/zgrid/keys/cluster.key var/lib/zgrid/register.0 var/lib/zgrid-state/joined \
-    var/log/zgrid/zgrid.log; do
+for file in etc/zgrid/zgrid.conf etc/zgrid/keys/cluster.key var/lib/zgrid/register.0 \
+    var/lib/zgrid-state/joined var/log/zgrid/zgrid.log; do
     install -D /dev/null "$root/$file"
 done
 kept="etc/zgrid/keys/cluster.key var/lib/zgrid-state/joined var/lib/zgrid/register.0"

@@ -167,7 +167,7 @@ stop
 #  ---- Settings that contradict each other
 run "$ZGRIDD" --data-dir "$folder/data" --set memory.limit=512 --set memory.policy=lru --check-config
 is "a limit without a unit: exit status" 2 "$code"
-matches "a limit without a unit: message" "zgridd: memory\.limit: 512 bytes would evict every entry.*" "$(err)"
+matches "a limit without a unit: message" "zgridd: memory\.limit: 512 bytes would evict.*" "$(err)"
 run "$ZGRIDD" --set limits.value_max=1MiB --set limits.frame_max=1MiB --check-config
 is "contradiction: exit status" 2 "$code"
 matches "contradiction: message" "zgridd: limits\.frame_max: 1048576 bytes is too small.*" "$(err)"

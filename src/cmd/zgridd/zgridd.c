@@ -162,8 +162,9 @@ s_options (struct option *options)
         { NULL, 0, NULL, 0 },
     };
     for (size_t at = 0; at < SHORTS; at++)
-        options[at] = (struct option) { s_shorts[at].flag, s_shorts[at].value ? no_argument : required_argument,
-                                        NULL, SHORT + (int) at };
+        options[at] = (struct option) { s_shorts[at].flag,
+                                        s_shorts[at].value ? no_argument : required_argument, NULL,
+                                        SHORT + (int) at };
     memcpy (options + SHORTS, longs, sizeof longs);
 }
 

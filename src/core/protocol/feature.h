@@ -15,7 +15,7 @@ enum {
     FEATURE_REPLICA_FLOOR = 8, // The view fields `floor` and `floor_wanted`
     FEATURE_MIRRORED_MAPS = 8, // The map setting `mirrored`, and the option `mirror`
     FEATURE_READ_QUORUM = 8, // CONFIRM and CONFIRMED; reads are confirmed by default
-    FEATURE_ONE_ROUND = 8,   // Intents that are decided by their parts, and the options `execute` and `minsync`
+    FEATURE_ONE_ROUND = 8,   // Intents that are decided by parts; the options `execute` and `minsync`
     FEATURE_NATIVE_TALLY = 8, // Reports also count the messages that only native patterns receive
 };
 

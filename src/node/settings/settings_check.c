@@ -295,13 +295,15 @@ s_check_cluster (const settings_t *self, buf_t *why)
     return result;
 }
 
-//  A cluster moves the replicas of such a member away, but a standalone node would evict all that it has stored.
+//  A cluster moves the replicas of such a member away, but a standalone node would evict all that it has
+//  stored.
 static int
 s_check_memory_unit (const settings_t *self, buf_t *why)
 {
     static constexpr uint64_t least = 64 << 10;
     uint64_t limit = settings_uint (self, SETTING_memory_limit);
-    bool evicts_stored = !*settings_text (self, SETTING_node_peer) && *settings_text (self, SETTING_storage_path)
+    bool evicts_stored = !*settings_text (self, SETTING_node_peer)
+                         && *settings_text (self, SETTING_storage_path)
                          && strcmp (settings_text (self, SETTING_memory_policy), "none") != 0;
     if (!evicts_stored || limit == 0 || limit >= least)
         return ZGRID_OK;

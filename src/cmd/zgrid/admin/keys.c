@@ -771,15 +771,15 @@ COMMAND (
     "Create and manage credentials, users and TLS certificates", .is_local = true,
     .effective_options = s_effective_options,
     .examples = "keys new --members 10.0.0.1,10.0.0.2,10.0.0.3\nkeys user app read:catalog",
-    OPTIONS (STRING ("members", "HOST,...", s_options.members,
-                     "The cluster's members, in any form that --server accepts"),
-             STRING ("dir", "DIR", s_options.folder, "Key directory (default: /etc/zgrid/keys or /etc/zgrid)"),
-             FLAG ("password", s_options.password, "Read a password from stdin instead of creating a key"),
-             FLAG ("replace", s_options.replace, "Create a new certificate authority even if there is one"),
-             FLAG ("self-signed", s_options.self_signed,
-                   "Renew without a certificate authority, so that every client needs a copy"),
-             FLAG ("z85", s_options.z85,
-                   "Print the keys as ZeroMQ socket options, including the secret key")))
+    OPTIONS (
+        STRING ("members", "HOST,...", s_options.members,
+                "The cluster's members, in any form that --server accepts"),
+        STRING ("dir", "DIR", s_options.folder, "Key directory (default: /etc/zgrid/keys or /etc/zgrid)"),
+        FLAG ("password", s_options.password, "Read a password from stdin instead of creating a key"),
+        FLAG ("replace", s_options.replace, "Create a new certificate authority even if there is one"),
+        FLAG ("self-signed", s_options.self_signed,
+              "Renew without a certificate authority, so that every client needs a copy"),
+        FLAG ("z85", s_options.z85, "Print the keys as ZeroMQ socket options, including the secret key")))
 {
     const char *word = tool->operands[0];
     const char *folder = s_options.folder ? s_options.folder : s_default_dir ();

@@ -25,9 +25,9 @@ typedef struct {
 typedef struct {
     hash_link_t link;
     uint32_t partition;
-    bool committed;  // It is a home that has decided to commit
-    bool unfinished; // At the barrier it was still prepared, and its transaction may have been acknowledged
-    uint32_t parts;  // Of a prepared home with `by_parts`: how many its transaction has. Otherwise 0
+    bool committed;    // It is a home that has decided to commit
+    bool unfinished;   // At the barrier it was still prepared, and its transaction may have been acknowledged
+    uint32_t parts;    // Of a prepared home with `by_parts`: how many its transaction has. Otherwise 0
     uint32_t prepared; // And how many of those were prepared at the barrier
     char key[INTENT_KEY_MAX], home[INTENT_KEY_MAX];
 } s_intent_t;

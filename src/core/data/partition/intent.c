@@ -67,8 +67,8 @@ intent_read (bytes_t value, intent_t *intent)
     uint64_t state, flags;
     if (!mp_array (&reader, &fields) || !mp_uint (&reader, &state) || !mp_uint (&reader, &flags)
         || fields != (flags & S_BY_PARTS ? 6 : 5) || state > INTENT_ABORTED
-        || !intent_read_list (&reader, &intent->parts)
-        || !intent_read_list (&reader, &intent->conditions) || !intent_read_list (&reader, &intent->records))
+        || !intent_read_list (&reader, &intent->parts) || !intent_read_list (&reader, &intent->conditions)
+        || !intent_read_list (&reader, &intent->records))
         return false;
     intent->state = (intent_state_t) state;
     intent->patient = flags & S_PATIENT;
@@ -82,8 +82,9 @@ intent_read (bytes_t value, intent_t *intent)
 bool
 intent_of_preparation (const request_t *record, intent_t *intent)
 {
-    return record->op == OP_PUT && bytes_equal (record->map, intent_map ()) && record->value.kind == VALUE_BYTES
-           && intent_read (record->value.bytes, intent) && intent->state == INTENT_PREPARED;
+    return record->op == OP_PUT && bytes_equal (record->map, intent_map ())
+           && record->value.kind == VALUE_BYTES && intent_read (record->value.bytes, intent)
+           && intent->state == INTENT_PREPARED;
 }
 
 void

@@ -15,7 +15,7 @@
 //
 //  Each state sends one round of requests (commit_send.c) and collects the replies (commit_receive.c). When
 //  none is pending, s_next_state chooses the next state. A transaction that succeeds passes through these:
-//      PREPARING    Each part checks its conditions and stores its intent. By parts, the outcome is then known.
+//      PREPARING    Each part checks its conditions and stores its intent. By parts, that settles it.
 //      DECIDING     The home marks its intent as committed, and executes its records.
 //      FINISHING    The other parts execute their records and remove their intents.
 //      FORGETTING   The outcome is known, and the home removes its intent.
@@ -105,7 +105,8 @@ s_is_forgotten (const commit_t *self)
     return self->status == ZGRID_STALE_REQUEST || self->status == ZGRID_SESSION_EXPIRED;
 }
 
-//  True if every part may be prepared, although a reply is missing. A resolver could then commit at any moment.
+//  True if every part may be prepared, although a reply is missing. A resolver could then commit at any
+//  moment.
 static bool
 s_may_be_resolved (const commit_t *self)
 {
@@ -167,7 +168,8 @@ s_next_state (const commit_t *self, uint64_t now)
             return COMMIT_RELEASING;
         case COMMIT_DECIDING: // No part may be executed unless the home has the decision
             if (self->decision == DECISION_COMMITTED)
-                return HOLDS (parts_decided, commit_home (self)->state == PART_PREPARED) ? COMMIT_FINISHING : COMMIT_OVER;
+                return HOLDS (parts_decided, commit_home (self)->state == PART_PREPARED) ? COMMIT_FINISHING
+                                                                                         : COMMIT_OVER;
             if (self->status == ZGRID_MAYBE) // It may have committed, so its intents must stay
                 return COMMIT_OVER;
             return s_is_forgotten (self) ? COMMIT_WITHDRAWING : COMMIT_RELEASING;
@@ -336,7 +338,8 @@ static bool
 s_claim_outcome (commit_t *self, const commit_request_t *request)
 {
     commit_part_t *home = commit_home (self);
-    if (!self->has_session || self->parts.count == 1 || request->mode != COMMIT_EXECUTE || LEFT_OUT (outcome_claim))
+    if (!self->has_session || self->parts.count == 1 || request->mode != COMMIT_EXECUTE
+        || LEFT_OUT (outcome_claim))
         return true;
     outcome_add_record (&home->records, self->port.tags[home->partition], &self->request_key);
     home->records_count++;
@@ -359,11 +362,11 @@ s_find_strictest_map (commit_t *self, const commit_request_t *request)
     }
     if (strictest.min_sync > 1)
         buf_add (&self->strictest_map, strictest.name.data, strictest.name.size);
-    //  By parts, the outcome is only as durable as the weakest intent. Messages must not precede the events of
-    //  their own commit, and the slices of a large one could not all be tried.
+    //  By parts, the outcome is only as durable as the weakest intent. Messages must not precede the events
+    //  of their own commit, and the slices of a large one could not all be tried.
     self->by_parts = request->may_answer_early && self->parts.writes && !self->parts.publishes
-                             && !commit_is_sliced (self)
-                             && (strictest.min_sync == 1 || strictest.min_sync <= request->view->floor);
+                     && !commit_is_sliced (self)
+                     && (strictest.min_sync == 1 || strictest.min_sync <= request->view->floor);
     return !self->strictest_map.failed;
 }
 
@@ -389,7 +392,8 @@ commit_new (const commit_port_t *port, uint64_t serial, const commit_request_t *
     self->port = *port;
     self->serial = serial;
     s_copy_request (self, request, now);
-    if (!s_take_parts (self, request) || !s_find_strictest_map (self, request) || !s_claim_outcome (self, request)) {
+    if (!s_take_parts (self, request) || !s_find_strictest_map (self, request)
+        || !s_claim_outcome (self, request)) {
         commit_destroy (&self);
         return NULL;
     }

@@ -5,8 +5,8 @@
 //  its answer at this point (ADR 126). The EXEC at the first part, its home, then records the decision: it
 //  replaces the intent and executes the records there. Finally the others execute theirs.
 //
-//  If other transactions use the keys, it releases its parts. It then prepares the contended ones in the order
-//  of partitions, waiting for each, and the rest without waiting. So there are no deadlocks.
+//  If other transactions use the keys, it releases its parts. It then prepares the contended ones in the
+//  order of partitions, waiting for each, and the rest without waiting. So there are no deadlocks.
 //
 //  Keys in a single partition need no intent: one EXEC checks the conditions and executes the records. A
 //  transaction that only reads first tries without intents too (commit_probes.h). A large one has several

@@ -331,7 +331,8 @@ commit_send_decide (commit_t *self, uint64_t now)
                         .parts = s_list (self->parts.count, &self->intent_keys) };
     intent_list_t conditions = self->is_home_strictest ? s_empty_list
                                                        : s_with_min_sync (self, home, s_empty_list);
-    if (!self->scratch.conditions.failed && s_send_with_intent (self, home, &intent, &under, &conditions, &records))
+    if (!self->scratch.conditions.failed
+        && s_send_with_intent (self, home, &intent, &under, &conditions, &records))
         return;
     if (self->by_parts)
         commit_leave_to_resolver (self, home);

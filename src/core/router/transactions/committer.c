@@ -273,7 +273,8 @@ s_begin (run_t *run, uint64_t now)
         request.options |= OPT_ticket;
     request.view = self->view;
     request.may_answer_early = committer_has_one_round (self) && !run->job.needs_versions;
-    if (run->leader && !request.is_native && request.may_answer_early) // A limit must not hit only the last runs
+    if (run->leader && !request.is_native
+        && request.may_answer_early) // A limit must not hit only the last runs
         request.options |= OPT_whole;
     request.largest_min_sync = self->largest_min_sync;
     for (run_t *member = run; member; member = member->next_joined) {
@@ -337,7 +338,8 @@ s_answer (run_t *run, const reply_t *outcome)
     while (bytes_take (&retries, &caller, sizeof caller));
 }
 
-//  Lets the next transactions begin, once their preparations can no longer arrive before the keys are unlocked.
+//  Lets the next transactions begin, once their preparations can no longer arrive before the keys are
+//  unlocked.
 static void
 s_leave_queues (run_t *leader)
 {

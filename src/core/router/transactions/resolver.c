@@ -51,8 +51,8 @@ typedef struct task {
     intent_t intent; // Points into `value`
     bytes_t home;    // The same
     uint64_t version, home_version;
-    mp_reader_t parts;  // Those that S_CHECKS or S_READS_PARTS has not reached
-    bytes_t part;       // The one that S_CHECKS is at
+    mp_reader_t parts; // Those that S_CHECKS or S_READS_PARTS has not reached
+    bytes_t part;      // The one that S_CHECKS is at
     uint32_t parts_count;
     uint32_t low, high; // The bounds of the binary search in S_COUNTS
 } intent_task_t;
@@ -149,8 +149,8 @@ s_has_no_intent (const reply_t *reply)
     return reply->status == ZGRID_NOTFOUND || (reply->status == ZGRID_OK && reply->value.integer >= 0);
 }
 
-//  Sends an EXEC that starts with the record `first`, which it frees. Unless `records` is NULL, it executes the
-//  part. An intent with `by_parts` brings its records itself.
+//  Sends an EXEC that starts with the record `first`, which it frees. Unless `records` is NULL, it executes
+//  the part. An intent with `by_parts` brings its records itself.
 static bool
 s_exec (resolver_t *self, const intent_task_t *task, const intent_under_t *under,
         const intent_list_t *conditions, buf_t *first, const intent_list_t *records)
@@ -171,7 +171,8 @@ s_exec (resolver_t *self, const intent_task_t *task, const intent_under_t *under
 
 //  Replaces an intent with a decision, if it still has that version.
 static bool
-s_record (resolver_t *self, intent_task_t *task, s_step_t step, intent_under_t under, const intent_t *decision)
+s_record (resolver_t *self, intent_task_t *task, s_step_t step, intent_under_t under,
+          const intent_t *decision)
 {
     static const options_t life = { .given = OPT_px, .time = INTENT_GONE_MS };
     bool commits = decision->state == INTENT_COMMITTED;
@@ -264,8 +265,8 @@ s_check_next_part (resolver_t *self, intent_task_t *task)
     return s_record (self, task, S_DECIDES, (intent_under_t) { task->home, task->home_version }, &decision);
 }
 
-//  A part that is missing may still be on its way, so it records an abort first. It may also have been executed
-//  already, but then the home has changed, and the abort fails there.
+//  A part that is missing may still be on its way, so it records an abort first. It may also have been
+//  executed already, but then the home has changed, and the abort fails there.
 static bool
 s_receive_check (resolver_t *self, intent_task_t *task, const reply_t *reply)
 {
@@ -311,9 +312,8 @@ s_receive_intent (resolver_t *self, intent_task_t *task, const reply_t *reply)
         return false;
     if (!bytes_is (task->home, task->key))
         return s_get (self, task, S_ASKS, task->home);
-    return task->intent.state == INTENT_COMMITTED
-               ? s_next_part (self, task)
-               : s_decide (self, task, &task->intent, task->version);
+    return task->intent.state == INTENT_COMMITTED ? s_next_part (self, task)
+                                                  : s_decide (self, task, &task->intent, task->version);
 }
 
 static bool

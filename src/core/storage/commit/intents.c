@@ -113,7 +113,8 @@ intents_refuse (op_context_t *call, bool patient)
 }
 
 //  ------------------------------------------------------------------------------------------------
-//  Requests that look at many keys. They remember when they arrived, so later transactions cannot starve them.
+//  Requests that look at many keys. They remember when they arrived, so later transactions cannot starve
+//  them.
 
 static constexpr uint64_t S_ANY_PARTITION = UINT64_MAX; // A topic for parking_signal
 static const wait_rules_t s_listing_rules = { .kind = WAIT_TRANSACTION };

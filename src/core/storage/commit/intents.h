@@ -31,8 +31,9 @@ void
 //  True if DESTROY may empty its map in `count` local partitions from `first` on. False: replied.
 bool
     intents_admit_destroy (op_context_t *call, uint32_t first, uint32_t count);
-//  True if one of the partition's transactions may have been acknowledged before the call arrived, and has not
-//  changed the call's map yet. A request that looks at many keys must then call intents_await_acknowledged.
+//  True if one of the partition's transactions may have been acknowledged before the call arrived, and has
+//  not changed the call's map yet. A request that looks at many keys must then call
+//  intents_await_acknowledged.
 [[nodiscard]] bool
 intents_hide_acknowledged (op_context_t *call, partition_t *part);
 //  Parks the call until intents have ended, or replies TRYAGAIN.

@@ -22,8 +22,8 @@ min_sync_is_met (const storage_t *self, const partition_t *part, bytes_t map)
            || part->primary.others_count + 1U >= view_min_sync (self->cluster.view, map);
 }
 
-//  The map of intents has no min_sync, but a request can ask for the cluster's floor. Returns true if the call
-//  does, and its partition is below that.
+//  The map of intents has no min_sync, but a request can ask for the cluster's floor. Returns true if the
+//  call does, and its partition is below that.
 static inline bool
 min_sync_lacks_floor (const op_context_t *call)
 {

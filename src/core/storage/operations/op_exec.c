@@ -163,8 +163,8 @@ s_find_intents (s_exec_t *self)
     return true;
 }
 
-//  For the option `execute`: adds the records of the intent that the only record ends. They are copied, because
-//  the intent is gone when they run. Returns false after replying.
+//  For the option `execute`: adds the records of the intent that the only record ends. They are copied,
+//  because the intent is gone when they run. Returns false after replying.
 static bool
 s_read_stored (s_exec_t *self)
 {
@@ -194,7 +194,8 @@ s_read_stored (s_exec_t *self)
     return true;
 }
 
-//  Such an EXEC is answered below min_sync too, as single reads are. Before level 8, routers rely on the refusal.
+//  Such an EXEC is answered below min_sync too, as single reads are. Before level 8, routers rely on the
+//  refusal.
 static bool
 s_only_reads (const s_exec_t *self)
 {
@@ -205,8 +206,8 @@ s_only_reads (const s_exec_t *self)
         if (op_info (op)->writes || op_has_trait (op, TRAIT_GUARD))
             return false;
     }
-    return self->asked->op == OP_EXEC && !(call->options.given & (OPT_minsync | OPT_fence | OPT_result)) && view
-           && view->level >= FEATURE_ONE_ROUND;
+    return self->asked->op == OP_EXEC && !(call->options.given & (OPT_minsync | OPT_fence | OPT_result))
+           && view && view->level >= FEATURE_ONE_ROUND;
 }
 
 //  Parses the value of EXEC. False: malformed, and replied.
@@ -620,8 +621,8 @@ s_apply (s_exec_t *self, uint64_t result)
 //  ------------------------------------------------------------------------------------------------
 //  Trials
 
-//  Executes records and rolls them back. With `must_succeed`, it leaves the last one's reply in `replies`, and
-//  otherwise all of them. Returns false after refusing the request.
+//  Executes records and rolls them back. With `must_succeed`, it leaves the last one's reply in `replies`,
+//  and otherwise all of them. Returns false after refusing the request.
 static bool
 s_try (s_exec_t *self, const exec_item_t *records, uint32_t count, bool must_succeed, buf_t *replies)
 {

@@ -587,8 +587,9 @@ s_check_request (op_context_t *call, watch_poll_t *request)
     return call->partition != NULL;
 }
 
-//  A watch that opens, or claims to be up to date, must come after the transactions that were acknowledged. With
-//  whole commits, the router waits for them (replication 17, rule 28). Returns false after replying or parking.
+//  A watch that opens, or claims to be up to date, must come after the transactions that were acknowledged.
+//  With whole commits, the router waits for them (replication 17, rule 28). Returns false after replying or
+//  parking.
 static bool
 s_pass_intents (op_context_t *call, const watch_poll_t *request)
 {
@@ -614,7 +615,8 @@ op_poll (op_context_t *call)
     watch_poll_t request = { .count = 0 };
     //  A poll that has waited must deliver its advanced spans, and reports each partition's state itself.
     const parked_t *resumed = call_resumed (call, WAIT_CHANGES);
-    if (!s_check_request (call, &request) || (!resumed && !(call_admit (call) && s_pass_intents (call, &request))))
+    if (!s_check_request (call, &request)
+        || (!resumed && !(call_admit (call) && s_pass_intents (call, &request))))
         return;
     s_poll_t poll = { .storage = storage,
                       .map = call->request->map,

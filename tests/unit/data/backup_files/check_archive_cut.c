@@ -57,7 +57,8 @@ s_intent (intent_state_t state)
     buf_t parts = BUF_INIT, value = BUF_INIT;
     wire_add_bytes (&parts, bytes_str (HOME));
     wire_add_bytes (&parts, bytes_str (PART));
-    intent_write (&value, &(intent_t) { .state = state, .by_parts = s_by_parts, .parts = { 2, buf_bytes (&parts) } });
+    intent_write (&value,
+                  &(intent_t) { .state = state, .by_parts = s_by_parts, .parts = { 2, buf_bytes (&parts) } });
     buf_clear (&parts);
     return value;
 }

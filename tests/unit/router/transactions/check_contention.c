@@ -153,6 +153,7 @@ TEST_LOOP (a_write_that_returns_the_old_value_is_not_joined, 0, 2)
     buf_t records = BUF_INIT;
     rig_request_t put = rig_words (OP_PUT, "a", "new", _i ? "get" : "");
     wire_request (&records, 1, put.op, put.map, &put.key, &put.value, &put.options);
-    ck_assert (contention_may_join (&(commit_request_t) { .records = { 1, buf_bytes (&records) } }, false) == !_i);
+    ck_assert (contention_may_join (&(commit_request_t) { .records = { 1, buf_bytes (&records) } }, false)
+               == !_i);
     buf_clear (&records);
 }
