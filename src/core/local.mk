@@ -105,7 +105,7 @@ libzgrid_core_la_SOURCES += \
     src/core/redis/commands/cmd_xgroup.c src/core/redis/commands/cmd_xread.c src/core/redis/commands/combined.c \
     src/core/redis/commands/element_sort.c src/core/redis/commands/elements.c src/core/redis/commands/map_scan.c \
     src/core/redis/commands/member_index.c src/core/redis/commands/replacement.c \
-    src/core/redis/connection/acl.c src/core/redis/connection/announcing.c src/core/redis/connection/client_info.c \
+    src/core/redis/connection/acl.c src/core/redis/connection/client_info.c \
     src/core/redis/connection/collection_reply.c src/core/redis/connection/command_order.c \
     src/core/redis/connection/command_stats.c src/core/redis/connection/commits.c src/core/redis/connection/exec_value.c \
     src/core/redis/connection/far_expiry.c src/core/redis/connection/gateway_access.c src/core/redis/connection/isolation.c \

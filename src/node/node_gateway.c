@@ -174,7 +174,7 @@ node_gateway_config (zgrid_node_t *self)
         .memory_max = s_number (self, SETTING_gateway_memory),
         .window_records = s_window (self),
         .window_bytes = s_number (self, SETTING_limits_window_bytes),
-        .strict_order = strcmp (node_text (self, SETTING_gateway_order), "strict") == 0,
+        .orders_per_key = strcmp (node_text (self, SETTING_gateway_order), "per-key") == 0,
         .deadline = s_number (self, SETTING_gateway_deadline),
         .pop_lease = s_number (self, SETTING_gateway_pop_lease),
         .version = node_text (self, SETTING_gateway_version),

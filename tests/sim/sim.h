@@ -756,7 +756,7 @@ struct plan {
     bool kept;      // Some clients keep entries
     bool owned;     // Some clients own tables
     bool gateways;  // Members serve Redis clients
-    bool strict_order;
+    bool orders_per_key;
     gateway_mode_t gateway_mode;
     uint64_t gateway_deadline; // Milliseconds
     bool joined;    // Some gateways join their transactions

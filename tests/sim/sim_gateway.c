@@ -330,7 +330,7 @@ gateways_plan (sim_t *sim)
     plan->gateway_deadline = config_value (sim, CONFIG_gateway_deadline);
     if (plan->ingredients & WITH (faultless)) // No call may fail, and contended keys can take a second
         plan->gateway_deadline = S_PATIENT_DEADLINE_MS;
-    plan->strict_order = config_value (sim, CONFIG_gateway_order);
+    plan->orders_per_key = config_value (sim, CONFIG_gateway_order);
     plan->gateway_mode = (gateway_mode_t) config_value (sim, CONFIG_gateway_mode);
 }
 
@@ -354,7 +354,7 @@ s_config (const process_t *process)
         .window_records = config_value_at (process->sim, CONFIG_limits_window_records, process->slot),
         .window_bytes = config_value_at (process->sim, CONFIG_limits_window_bytes, process->slot),
         .deadline = plan->gateway_deadline,
-        .strict_order = plan->strict_order,
+        .orders_per_key = plan->orders_per_key,
         .single_mode = plan->gateway_mode == MODE_SINGLE,
         .sentinel_mode = plan->gateway_mode == MODE_SENTINEL,
         .server_port = 6379,

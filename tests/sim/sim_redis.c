@@ -88,7 +88,10 @@ s_error_outcome (const sim_t *sim, const redis_call_t *call, bytes_t text)
 {
     if (call->kind == CALL_RENAME && bytes_is (text, "ERR no such key"))
         return CALL_SUCCEEDED;
-    (void) bytes_strip_prefix (&text, "EXECABORT Transaction discarded because of: ");
+    if (call->kind == CALL_EXEC)
+        (void) bytes_strip_prefix (&text, "EXECABORT Transaction discarded because of: ");
+    else if (bytes_has_prefix (text, "EXECABORT"))
+        return CALL_UNANSWERED;
     if (bytes_has_prefix (text, "TIMEOUT"))
         return CALL_TIMEOUT;
     if (bytes_has_prefix (text, "MAYBE"))
@@ -139,6 +142,9 @@ s_on_reply (redis_client_t *self, const resp_value_t *reply)
     call->is_unavailable = call->outcome == CALL_REFUSED && !bytes_has_prefix (reply->text, "TRYAGAIN")
                            && !bytes_has_prefix (reply->text, "EXECABORT")
                            && !bytes_has_prefix (reply->text, "OOM");
+    call->is_write_error = call->outcome == CALL_REFUSED
+                           && (bytes_has_prefix (reply->text, "NOREPLICAS")
+                               || bytes_has_prefix (reply->text, "MISCONF"));
     call->answered = ++history->tick;
     call->answered_us = self->side->last_reply_us = sim->now;
     call->resumed_us = self->socket.process->paused_until;
@@ -373,7 +379,7 @@ redis_side_plan (sim_t *sim)
         }
     }
     TRACE (sim, "redis: %u members, %u partitions, %s order, a deadline of %u ms", plan->slots,
-           plan->partitions, plan->strict_order ? "strict" : "default", (unsigned) plan->gateway_deadline);
+           plan->partitions, plan->orders_per_key ? "per-key" : "strict", (unsigned) plan->gateway_deadline);
 }
 
 void

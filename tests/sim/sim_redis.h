@@ -6,7 +6,7 @@
 
 #include "sim.h"
 
-//  Adds gateways to a plan. The seed selects one or several partitions, the strict order, or a standalone
+//  Adds gateways to a plan. The seed selects one or several partitions, the order, or a standalone
 //  node, and whether there are faults.
 void
 redis_side_plan (sim_t *sim);

@@ -23,16 +23,7 @@
 #define REDIS_CHANNEL "news"
 
 //  The groups of commands that the contract in doc/consistency.md distinguishes.
-typedef enum {
-    CALL_PLAIN,
-    CALL_SIGNAL, // Pushes, XADD, ZADD and SADD
-    CALL_CLAIM,  // SET NX and SETNX
-    CALL_DELETE,
-    CALL_RENAME,
-    CALL_PUBLISH,
-    CALL_SCRIPT,
-    CALL_EXEC
-} call_kind_t;
+typedef enum { CALL_PLAIN, CALL_RENAME, CALL_PUBLISH, CALL_SCRIPT, CALL_EXEC } call_kind_t;
 
 typedef enum { CALL_UNANSWERED, CALL_SUCCEEDED, CALL_REFUSED, CALL_TIMEOUT, CALL_MAYBE } call_outcome_t;
 
@@ -58,6 +49,7 @@ typedef struct {
     uint32_t preamble; // The replies still to come before that of EXEC
     call_outcome_t outcome;
     bool is_unavailable;               // It was refused with CLUSTERDOWN, NOREPLICAS or MISCONF
+    bool is_write_error;               // With one of the last two
     uint32_t receivers;                // The result of PUBLISH
     uint64_t sent, prepared, answered; // Ticks; `prepared` is that of the first intent with its token
     uint64_t heard[REDIS_SUBSCRIBERS];          // The ticks at which its message arrived

@@ -2,11 +2,12 @@
 //  shares no code or table with the gateway. Each write must execute once, and these rules must hold:
 //
 //  1. With one partition or on a standalone node, a connection's commands take effect in order.
-//  2. Otherwise, commands for one key do, and so do those that signal that data is ready (s_waits_for).
-//  3. With gateway.order=strict, rule 1 holds for any number of partitions.
+//  2. With gateway.order=per-key, those for one key do, and so do barriers and messages (s_waits_for).
+//  3. By default, rule 1 holds for any number of partitions, and commands on several keys are atomic.
 //  4. Messages of transactions that share a key arrive in the order of their commits, and never before them.
 //  5. Only a command's own time counts against its deadline, and a timeout cancels those that waited for it.
-//  6. A refusal cancels those that waited for it and may announce its data.
+//  6. A refusal cancels those that waited for it and may add data.
+//  7. Commands that share a commit do not share its refusal.
 //  SPDX-License-Identifier: MPL-2.0
 #include <assert.h>
 #include <stdlib.h>
@@ -34,13 +35,13 @@ s_fail (const redis_history_t *self, const char *rule, const redis_call_t *call,
 static const char *
 s_order_rule (const plan_t *plan)
 {
-    return plan->partitions == 1 || plan->slots == 1 ? "rule 1" : plan->strict_order ? "rule 3" : "rule 2";
+    return plan->partitions == 1 || plan->slots == 1 ? "rule 1" : plan->orders_per_key ? "rule 2" : "rule 3";
 }
 
 static bool
 s_is_total (const plan_t *plan)
 {
-    return plan->partitions == 1 || plan->slots == 1 || plan->strict_order;
+    return plan->partitions == 1 || plan->slots == 1 || !plan->orders_per_key;
 }
 
 static bool
@@ -52,18 +53,17 @@ s_is_transaction (const redis_call_t *call)
 static bool
 s_is_atomic (const plan_t *plan, const redis_call_t *call)
 {
-    return call->count < 2 || s_is_transaction (call) || plan->partitions == 1 || plan->strict_order;
+    return call->count < 2 || s_is_transaction (call) || plan->partitions == 1 || !plan->orders_per_key;
 }
 
-//  Returns true if the two calls and all between them are deletes, or all are scripts with one key.
+//  Returns true if the two calls and all between them are scripts with one key.
 static bool
-s_may_overlap (const redis_call_t *earlier, const redis_call_t *later)
+s_are_simple_scripts (const redis_call_t *earlier, const redis_call_t *later)
 {
     for (const redis_call_t *call = earlier; call <= later; call++)
-        if (call->connection == later->connection
-            && (call->kind != later->kind || (call->kind == CALL_SCRIPT && call->count > 1)))
+        if (call->connection == later->connection && (call->kind != CALL_SCRIPT || call->count > 1))
             return false;
-    return later->kind == CALL_DELETE || later->kind == CALL_SCRIPT;
+    return true;
 }
 
 //  Returns true if two calls of a connection keep their order, whatever their keys are.
@@ -72,16 +72,9 @@ s_waits_for (const plan_t *plan, const redis_call_t *earlier, const redis_call_t
 {
     if (s_is_total (plan))
         return true;
-    switch (later->kind) {
-        case CALL_PLAIN:
-            return earlier->kind == CALL_CLAIM;
-        case CALL_CLAIM:
-            return false;
-        case CALL_SIGNAL:
-            return earlier->kind != CALL_SIGNAL;
-        default:
-            return !s_may_overlap (earlier, later);
-    }
+    if (later->kind == CALL_PLAIN)
+        return earlier->kind != CALL_PLAIN && earlier->kind != CALL_PUBLISH;
+    return !s_are_simple_scripts (earlier, later);
 }
 
 static bool
@@ -341,7 +334,7 @@ s_is_unexecuted_write (const redis_call_t *call)
     return false;
 }
 
-//  Any other call may also wait for later ones, which have passed it or share its batch.
+//  Any other call may also wait for later ones, which share its batch.
 static bool
 s_is_last (const redis_history_t *self, const redis_call_t *call)
 {
@@ -349,17 +342,6 @@ s_is_last (const redis_history_t *self, const redis_call_t *call)
         if (later->connection == call->connection)
             return later->sent > call->answered;
     return true;
-}
-
-//  A call that was held goes to the router after the later ones that have passed it, and then waits for them.
-static bool
-s_is_behind_later_maybe (const redis_history_t *self, const redis_call_t *call)
-{
-    for (const redis_call_t *later = call + 1; later < self->calls + self->calls_count; later++)
-        if (later->connection == call->connection && later->sent < call->answered
-            && later->outcome == CALL_MAYBE)
-            return true;
-    return false;
 }
 
 //  A deadline starts only when the gateway's window has room, which the calls of other connections may fill.
@@ -413,7 +395,6 @@ s_check_deadline (const redis_history_t *self, const redis_call_t *call)
              && call->answered_us > s_window_opens_at (self, call) + deadline + S_SLACK_US)
         s_fail (self, "rule 5", call, "was answered long after its deadline", NULL);
     else if (is_one_request && call->outcome == CALL_TIMEOUT && !follows_timeout
-             && !s_is_behind_later_maybe (self, call)
              && call->answered_us + S_SLACK_US < call->sent_us + deadline)
         s_fail (self, "rule 5", call, "timed out before its deadline", NULL);
     else if (plan->faultless && !plan->full && call->answered && call->outcome != CALL_SUCCEEDED)
@@ -421,22 +402,23 @@ s_check_deadline (const redis_history_t *self, const redis_call_t *call)
 }
 
 //  ------------------------------------------------------------------------------------------------
-//  Rule 6: refusals
+//  Rules 6 and 7: refusals
 
 //  The text of a script names only its first command, and the gateway has nothing else to go by.
 static bool
-s_may_announce (const redis_call_t *call)
+s_shares_refusals (const plan_t *plan, const redis_call_t *call)
 {
-    if (call->kind == CALL_SCRIPT)
-        return call->accesses[0].kind == ACCESS_APPEND;
-    return call->kind == CALL_SIGNAL || call->kind == CALL_PUBLISH || call->kind == CALL_RENAME
-           || call->kind == CALL_EXEC;
+    bool adds = call->accesses[0].kind == ACCESS_APPEND || call->accesses[0].kind == ACCESS_CREATE;
+    return call->kind == CALL_PLAIN ? adds && s_is_total (plan) : call->kind != CALL_SCRIPT || adds;
 }
 
 static void
 s_check_refusals (const redis_history_t *self, const redis_call_t *call)
 {
-    if (!s_may_announce (call) || !redis_call_has_effect (call))
+    if (call->is_write_error && call->kind == CALL_PLAIN && call->count == 1
+        && call->accesses[0].kind == ACCESS_READ)
+        s_fail (self, "rule 7", call, "has the error of a write", NULL);
+    if (!s_shares_refusals (&self->sim->plan, call) || !redis_call_has_effect (call))
         return;
     for (const redis_call_t *earlier = self->calls; earlier < call; earlier++)
         if (earlier->connection == call->connection && earlier->packet == call->packet

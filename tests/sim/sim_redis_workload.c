@@ -87,7 +87,7 @@ s_use_log (builder_t *self, unsigned kind, uint32_t limit)
 {
     const redis_access_t *access = s_add_access (self, kind, s_choose_log (self, limit));
     self->call->name = s_print_log_command (self, access);
-    self->call->kind = kind == ACCESS_APPEND && access->key >= REDIS_STRINGS ? CALL_SIGNAL : CALL_PLAIN;
+    self->call->kind = CALL_PLAIN;
 }
 
 static void
@@ -95,18 +95,17 @@ s_create (builder_t *self)
 {
     static const struct {
         const char *name, *arguments;
-        call_kind_t kind;
         uint32_t keys;
         bool is_string;
     } commands[] = {
-        { "SET", "v", CALL_PLAIN, 1, true },     { "MSET", "v", CALL_PLAIN, 2, true },
-        { "SET", "v,NX", CALL_CLAIM, 1, true },  { "SETNX", "v", CALL_CLAIM, 1, true },
-        { "INCRBY", "1", CALL_PLAIN, 1, true },  { "HSET", "f,v", CALL_PLAIN, 1, false },
-        { "SADD", "v", CALL_SIGNAL, 1, false },  { "ZADD", "1,v", CALL_SIGNAL, 1, false },
-        { "LPUSH", "v", CALL_SIGNAL, 1, false }, { "XADD", "*,f,v", CALL_SIGNAL, 1, false },
+        { "SET", "v", 1, true },     { "MSET", "v", 2, true },
+        { "SET", "v,NX", 1, true },  { "SETNX", "v", 1, true },
+        { "INCRBY", "1", 1, true },  { "HSET", "f,v", 1, false },
+        { "SADD", "v", 1, false },  { "ZADD", "1,v", 1, false },
+        { "LPUSH", "v", 1, false }, { "XADD", "*,f,v", 1, false },
     };
     uint32_t which = chance_below (self->chance, sizeof commands / sizeof commands[0]);
-    s_begin (self, commands[which].name, commands[which].kind);
+    s_begin (self, commands[which].name, CALL_PLAIN);
     for (uint32_t at = 0; at < commands[which].keys; at++) {
         uint32_t key = self->history->keys_count++;
         self->history->keys[key].creation = s_add_key (self, ACCESS_CREATE, key);
@@ -119,7 +118,7 @@ static void
 s_remove (builder_t *self, uint32_t key)
 {
     bool renames = chance_of (self->chance, 0.25);
-    s_begin (self, renames ? "RENAME" : key % 4 ? "DEL" : "UNLINK", renames ? CALL_RENAME : CALL_DELETE);
+    s_begin (self, renames ? "RENAME" : key % 4 ? "DEL" : "UNLINK", renames ? CALL_RENAME : CALL_PLAIN);
     self->history->keys[key].removal = s_add_key (self, ACCESS_REMOVE, key);
     uint32_t second = s_choose_cell (self);
     if (renames)

@@ -22,7 +22,12 @@ PUT = operation("put", "ok", 0, value=1)
 LOST_WRITE = [PUT, operation("get", "notfound", 10)]
 LOCK = operation("lock", "ok", 0, result=5)
 INCREMENT = operation("txn_incr", "ok", 0, values=[0, 0])
+MSET = operation("txn_put", "ok", 0, value=7)
+STEPS = [operation("step", "ok", 0, 20, value=step) for step in (1, 2)]
 CORRECT = {
+    "an MSET in doubt": [MSET, operation("txn_put", "maybe", 10, value=8), operation("txn_get", "ok", 20, values=[8, 8])],
+    "a pipeline that is under way": [*STEPS, operation("get_steps", "ok", 10, values=[1, 0])],
+    "a pipeline in doubt": [STEPS[0], operation("step", "maybe", 0, 20, value=2), operation("get_steps", "ok", 30, values=[1, 0])],
     "a lock that is passed on": [LOCK, operation("lock", "ok", 5, 20, result=6), operation("unlock", "ok", 10, value=5)],
     "a lease that ends": [LOCK, operation("unlock", "maybe", 10, value=5), operation("lock", "ok", 20, result=6)],
     "a transaction in doubt": [INCREMENT, operation("txn_incr", "maybe", 10), operation("txn_get", "ok", 20, values=[2, 2])],
@@ -34,6 +39,10 @@ CORRECT = {
     "a read without a reply": [PUT, operation("get", "maybe", 10)],
 }
 WRONG = {
+    "half of an MSET": [MSET, operation("txn_put", "ok", 10, 30, value=8), operation("txn_get", "ok", 20, values=[8, 7])],
+    "a pipeline out of order": [*STEPS, operation("get_steps", "ok", 10, values=[0, 1])],
+    "a pipeline that has lost its end": [*STEPS, operation("get_steps", "ok", 30, values=[1, 0])],
+    "a step after a rejected one": [operation("step", "nothing", 0, 20, value=1), STEPS[1]],
     "two lock holders": [LOCK, operation("lock", "ok", 10, result=6), operation("unlock", "ok", 20, value=5)],
     "a token that repeats": [LOCK, operation("unlock", "ok", 10, value=5), operation("lock", "ok", 20, result=5)],
     "a lock that is gone within its lease": [LOCK, operation("unlock", "notfound", 10, value=5)],

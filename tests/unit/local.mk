@@ -320,7 +320,6 @@ CORE_TESTS += tests/unit/router/check_watch_commits
 CORE_TESTS += tests/unit/router/check_watch_feed
 EXTRA_DIST += tests/lib/watch_rig.h
 
-CORE_TESTS += tests/unit/redis/check_announcing
 CORE_TESTS += tests/unit/redis/check_blocking
 CORE_TESTS += tests/unit/redis/check_claimed_keys
 CORE_TESTS += tests/unit/redis/check_client_info

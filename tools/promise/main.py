@@ -1,5 +1,5 @@
 """Kills, pauses and cuts off the members of a local three-member cluster while clients use it. Porcupine then checks that the
-clients' history of keys, locks, transactions and a followed registry is linearizable. See doc/checking-the-promise.md.
+clients' history of keys, locks, transactions, pipelines and a followed registry is linearizable. See doc/checking-the-promise.md.
 
 Exit status: 0 if the promise held, 1 if it was violated, 2 if the check could not be completed, and 3 if Porcupine timed out.
 """
@@ -171,7 +171,7 @@ class Check:
             print("Clients: %s. Seed: %d" % (", ".join(f"{n * Clients.USERS} {kind}" for kind, n in clients.items()),
                                              self.options.seed), flush=True)
             if isinstance(servers, ZgridServers):
-                print("Others stay with one member, or use locks, transactions and a registry", flush=True)
+                print("Others stay with one member, or use locks, transactions, MSET, pipelines and a registry", flush=True)
             verdict = self.run_rounds(servers)
         except Failed as failure:
             raise Failed(f"{failure}\nThe server logs and any history are in {short_path(self.output)}") from failure
@@ -188,6 +188,7 @@ class Check:
         if isinstance(servers, ZgridServers):
             print("Also judged:  {grants:,} lock grants, {transactions:,} transactions, {followed:,} registry reads"
                   .format_map(self.totals))
+            print("Several keys: {multi_key:,} MSETs and MGETs, {pipelines:,} pipelines".format_map(self.totals))
         return verdict
 
     def decide(self) -> Verdict:

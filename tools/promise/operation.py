@@ -17,7 +17,7 @@ class Operation:
     result: int = 0
     start: int = 0
     end: int = 0
-    values: list[int] | None = None  # What a transaction or a followed table saw in each part of the shared counter
+    values: list[int] | None = None  # What it saw in each key of a counter, register or sequence
 
     @property
     def completed(self) -> bool:

@@ -15,7 +15,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from wire import Closed, Error, Wire
+from wire import Closed, Error, Wire, plain, request
 
 COMMAND_SECONDS, CONNECT_SECONDS, BACKOFF_SECONDS = 2.0, 0.5, 0.1
 #  Every other user reconnects this often, like a short-lived process. Some clients then find a new primary while others still
@@ -35,6 +35,14 @@ def outcome(op: str, reply: Any) -> str:
     if op in ("get", "incr"):
         return "notfound" if reply is None else f"ok {int(reply)}"
     return "ok" if reply else {"put_nx": "exists", "del": "notfound", "cas": "mismatch"}[op]
+
+
+def status_of(words: list[str], reply: Any) -> str:
+    if not isinstance(reply, Error):
+        return "ok"
+    if not reply.startswith((*NOT_EXECUTED, "MAYBE")):
+        print(f"unexpected reply to {' '.join(words[:2])}, recorded as in doubt: {reply}", file=sys.stderr)
+    return "nothing" if reply.startswith(NOT_EXECUTED) else "maybe"
 
 
 class User:
@@ -65,51 +73,55 @@ class User:
         self.wire.patience(COMMAND_SECONDS)
         self.connected_at = time.monotonic()
 
-    def _disconnect(self) -> None:
+    def disconnect(self) -> None:
         if self.wire:
             self.wire.close()
         self.wire = None
 
-    def execute(self, op: str, key: str, value: str, expected: str) -> str:
+    def send(self, commands: list[list[str]]) -> list[tuple[str, Any]]:
+        """Sends a pipeline. Returns the status of each command, which is ok, nothing or maybe, with its reply."""
         if self.number % 2 and time.monotonic() > self.connected_at + RECONNECT_SECONDS:
-            self._disconnect()
-        status = "nothing"
+            self.disconnect()
+        results: list[tuple[str, Any]] = []
+        unanswered = "nothing"
         try:
             if not self.wire:
                 self._connect()
-            status = "maybe"
-            reply = self.wire.value(*command(op, key, value, expected))
-            if not isinstance(reply, Error):
-                return outcome(op, reply)
-            if reply.startswith(NOT_EXECUTED):
-                status = "nothing"
-            elif not reply.startswith("MAYBE"):
-                print(f"unexpected reply to {op} {key}, recorded as in doubt: {reply}", file=sys.stderr)
+            unanswered = "maybe"
+            self.wire.send(b"".join(request(*words) for words in commands))
+            for words in commands:
+                reply = plain(self.wire.reply())
+                results.append((status_of(words, reply), reply))
         except (OSError, Closed):
-            pass
-        self._disconnect()
-        time.sleep(BACKOFF_SECONDS)
-        return status
+            results += [(unanswered, None)] * (len(commands) - len(results))
+        if any(status != "ok" for status, _ in results):
+            self.disconnect()
+            time.sleep(BACKOFF_SECONDS)
+        return results
+
+    def execute(self, op: str, key: str, value: str, expected: str) -> str:
+        status, reply = self.send([command(op, key, value, expected)])[0]
+        return outcome(op, reply) if status == "ok" else status
 
 
 def main() -> None:
     users: dict[str, User] = {}
     output = threading.Lock()
 
-    def serve(user: str, *request: str) -> None:
+    def serve(user: str, *words: str) -> None:
         try:
-            answer = users[user].execute(*request)
+            answer = users[user].execute(*words)
         except Exception as error:  # The pool would swallow it, and the check would wait for the answer.
-            print(f"the Redis client failed on {' '.join(request)}: {error!r}", file=sys.stderr, flush=True)
+            print(f"the Redis client failed on {' '.join(words)}: {error!r}", file=sys.stderr, flush=True)
             os._exit(1)
         with output:
             print(user, answer, flush=True)
 
     with ThreadPoolExecutor(16) as threads:
-        for user, *request in map(str.split, sys.stdin):
+        for user, *words in map(str.split, sys.stdin):
             if user not in users:
                 users[user] = User(int(user), sys.argv[1:])
-            threads.submit(serve, user, *request)
+            threads.submit(serve, user, *words)
 
 
 if __name__ == "__main__":

@@ -35,9 +35,11 @@ class Servers(OpenDeployment):  # type: ignore[misc]
     data_port, sentinel_port = DATA_PORT, SENTINEL_PORT
     advertised_port = DATA_PORT + PROXY_OFFSET
 
+    def redis_arguments(self) -> list[str]:
+        return [str(SENTINEL_PORT if self.is_sentinel else 0), str(self.data_port), *self.net.hosts.values()]
+
     def redis_command(self) -> list[str]:
-        return [sys.executable, "-B", os.path.join(os.path.dirname(__file__), "redis_client.py"),
-                str(SENTINEL_PORT if self.is_sentinel else 0), str(self.data_port), *self.net.hosts.values()]
+        return [sys.executable, "-B", os.path.join(os.path.dirname(__file__), "redis_client.py"), *self.redis_arguments()]
 
     def successor(self, primary: str, witness: str) -> str | None:
         """Returns the server that has taken over from `primary` according to `witness`, if any has."""

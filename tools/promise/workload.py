@@ -11,13 +11,14 @@ import itertools
 import json
 import math
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 from client_group import ClientGroup
 from clients import History  # type: ignore[attr-defined]  # mypy finds the directory clients/ instead.
 from cluster import check, wait
 from lock_clients import LockClients
+from multi_key_clients import MultiKeyClients
 from operation import Operation
 from pinned_clients import PinnedClients
 from registry_clients import RegistryClients
@@ -93,6 +94,7 @@ class Workload(contextlib.ExitStack):
         self.faults: list[dict[str, Any]] = []
         self.keys = SharedKeys(round_number * KEYS_PER_ROUND)
         self.pinned: PinnedClients | None = None
+        self.multi_key: MultiKeyClients | None = None
         self.groups: list[ClientGroup] = []
         seed += 100 * round_number
         for number, (kind, command) in enumerate(servers.client_commands()):
@@ -100,7 +102,8 @@ class Workload(contextlib.ExitStack):
             self.callback(self.programs[-1].end)
         if isinstance(servers, ZgridServers):
             self.pinned = PinnedClients(seed, round_number, servers.client_endpoints, self.keys.names)
-            self.groups = [self.pinned, LockClients(seed, round_number, servers.url),
+            self.multi_key = MultiKeyClients(seed, servers.redis_arguments(), lambda: self.keys.first)
+            self.groups = [self.pinned, self.multi_key, LockClients(seed, round_number, servers.url),
                            TransactionClients(seed, round_number, servers.url), RegistryClients(seed, round_number, servers.url)]
         for group in self.groups:
             group.start()
@@ -145,7 +148,11 @@ class Workload(contextlib.ExitStack):
                 "crossing_keys": self._keys_across_faults(),
                 "retried_writes": self.pinned.retried_writes if self.pinned else 0,
                 "grants": sum(operation.op == "lock" for operation in completed),
-                "transactions": sum(operation.op in ("txn_incr", "txn_get") for operation in completed),
+                "transactions": sum(operation.key.startswith("transactions") and operation.op != "txn_follow"
+                                    for operation in completed),
+                "multi_key": sum(operation.key.startswith("mset") for operation in completed),
+                "pipelines": sum(operation.op == "get_steps" or (operation.op, operation.value) == ("step", 1)
+                                 for operation in completed),
                 "followed": sum(operation.client.startswith("follower") for operation in completed)}
 
     def wait_for_progress(self) -> None:
@@ -159,7 +166,7 @@ class Workload(contextlib.ExitStack):
             client.stop()
             client.check_running()
 
-    def _on_all_keys(self, command: str) -> Iterator[tuple[list[str], Any, int]]:
+    def _on_all_keys(self, command: str, further: Iterable[str] = ()) -> Iterator[tuple[list[str], Any, int]]:
         """Yields each batch of keys with its reply and the time when it was sent. The command must be safe to repeat."""
         def send(batch: list[str]) -> list[Any] | None:
             primary = self.servers.primary_name()
@@ -168,7 +175,7 @@ class Workload(contextlib.ExitStack):
 
         #  Locks, transactions and the registry are in other maps, and end with their own reads.
         clients = [client for client in self.clients() if isinstance(client, (Clients, PinnedClients))]
-        keys = sorted({operation.key for client in clients for operation in client.operations})
+        keys = sorted({operation.key for client in clients for operation in client.operations}.union(further))
         for first in range(0, len(keys), KEYS_PER_BATCH):
             batch, start = keys[first:first + KEYS_PER_BATCH], time.monotonic_ns()
             yield batch, wait(f"the primary executes {command}", lambda: send(batch), RECOVERY_SECONDS)[0], start
@@ -186,7 +193,7 @@ class Workload(contextlib.ExitStack):
         return len(acknowledged), sum(found[key] != value for key, value in acknowledged)
 
     def delete_keys(self) -> None:
-        for _ in self._on_all_keys("DEL"):
+        for _ in self._on_all_keys("DEL", self.multi_key.register_keys if self.multi_key else ()):
             pass
 
     def save(self, path: str) -> None:

@@ -679,33 +679,22 @@ record_check_slow (const forward_t *self, const forward_record_t *record, unsign
                              bytes_of (record->data, record->elements_size), status, now - record->arrived);
 }
 
-//  True for the commands that may announce data and reach the router early (redis/connection/announcing.h).
+//  The router's counterpart of command_may_add, for the Redis commands that have already reached it.
 static bool
-s_may_announce (const forward_record_t *record)
+s_may_add (const forward_record_t *record)
 {
     mp_reader_t elements = mp_of (bytes_of (record->data, record->elements_size));
     value_t value;
-    if (record->op != OP_UPDATE || !mp_skip (&elements) || !mp_skip (&elements) || !mp_skip (&elements)
-        || !wire_value (&elements, &value))
+    if (record->op != OP_UPDATE)
+        return op_has_trait (record->op, TRAIT_STORES) || (record->op == OP_EXEC && record->write);
+    if (!mp_skip (&elements) || !mp_skip (&elements) || !mp_skip (&elements) || !wire_value (&elements, &value))
         return false;
     const collection_command_t *command = collection_command_of (value);
-    switch (command ? command - collection_commands : -1) {
-        case COLLECTION_LPUSH:
-        case COLLECTION_RPUSH:
-        case COLLECTION_LPUSHX:
-        case COLLECTION_RPUSHX:
-        case COLLECTION_SADD:
-        case COLLECTION_ZADD:
-        case COLLECTION_XADD:
-        case COLLECTION_XACK:
-            return true;
-        default:
-            return false;
-    }
+    return command && (command->access & ACCESS_ADDS || command == &collection_commands[COLLECTION_XACK]);
 }
 
 //  After TIMEOUT or MAYBE, the records of a Redis connection that have waited for this one fail too. After
-//  UNAVAILABLE, those that may announce its data do, with the same error. If the whole partition is
+//  UNAVAILABLE, those that may add data do, with the same error. If the whole partition is
 //  unavailable, so do all writes, because the gateway may close the connection instead of reporting the
 //  error. A later write must then not succeed alone when the partition returns.
 //  They end through their timers, because the caller may be walking through a list of them.
@@ -722,7 +711,7 @@ s_cancel_dependents (forward_t *self, const forward_record_t *failed, unsigned s
         //  If each got a new deadline, a pipeline could take minutes to fail.
         later->keeps_deadline = true;
         later->is_behind = false;
-        bool is_refused = status == ZGRID_UNAVAILABLE && ((is_down && later->write) || s_may_announce (later))
+        bool is_refused = status == ZGRID_UNAVAILABLE && ((is_down && later->write) || s_may_add (later))
                           && !LEFT_OUT (order_refusals);
         if (is_refused) {
             mem_free (later->why);

@@ -6,10 +6,10 @@
 #include "lib/test.h"
 #include "redis/connection/gateway_impl.h"
 #include "redis/connection/command_order.h"
+#include "redis/connection/connection_impl.h"
 #include "redis/connection/upstream.h"
 #include "redis/scripting/script_runner.h"
 #include "protocol/refusal.h"
-#include "protocol/slot.h"
 
 static const struct {
     refusal_t reason;
@@ -22,21 +22,17 @@ static const struct {
 
 static redis_rig_t s_rig;
 static unsigned s_refusal;     // The number in s_refusals of the error that the replies have
-static const char *s_busy_key; // Requests for it get BUSY; may be NULL
 static const char *s_late_key; // Requests for it get TIMEOUT; may be NULL
 static const char *s_lost_key; // Requests for it get no reply; may be NULL
 static buf_t s_keys;           // The keys that were sent, with a bar after each round
 
-//  Each partition has two replicas, except that of the key "a".
+//  This member is the primary of all partitions.
 static void
-s_set_replicas (uint8_t replicas_of_a, uint8_t min_sync)
+s_set_replicas (void)
 {
     view_t *view = view_copy (s_rig.gateway->context.view);
     for (uint32_t at = 0; at < view->partitions; at++)
-        view->parts[at] = (part_t) { .reps_count = 2, .reps = { 1, 2 } };
-    view->parts[slot_partition (slot_of_key (bytes_str ("a")), view->partitions)].reps_count = replicas_of_a;
-    if (min_sync > 1)
-        ck_assert (view_set_map (view, &(map_settings_t) { .name = "default", .min_sync = min_sync }));
+        view->parts[at] = (part_t) { .primary = 1, .reps_count = 2, .reps = { 1, 2 } };
     gateway_set_view (s_rig.gateway, &view);
 }
 
@@ -69,7 +65,7 @@ s_set_up (void)
     redis_rig_open (&s_rig, &config);
     redis_rig_warm (&s_rig, 0);
     redis_rig_set_view (&s_rig, 1, 3);
-    s_set_replicas (2, 1);
+    s_set_replicas ();
     redis_rig_pass (&s_rig, 1);
 }
 
@@ -117,8 +113,6 @@ s_round (unsigned status)
             if (status != ZGRID_OK && s_refusal)
                 refusal_reply (&replies, request.id, status, s_refusals[s_refusal].reason,
                                s_refusals[s_refusal].text);
-            else if (s_busy_key && bytes_is (request.key, s_busy_key))
-                wire_reply_error (&replies, request.id, ZGRID_BUSY, "the queue is full");
             else if (s_late_key && bytes_is (request.key, s_late_key))
                 wire_reply_error (&replies, request.id, ZGRID_TIMEOUT, "timed out");
             else
@@ -142,58 +136,30 @@ s_expect_rounds (const char *keys)
 
 TEST_CASE ("order", .setup = s_set_up, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
 
-static const char *const s_pipelines[][2] = {
-    { "SET a 1;GET b;SET c 1;", "abc|" },
-    { "SET a 1;LPUSH q a;SET b 1;SADD s b;", "ab|qs|" },
-    { "SET a 1;LPUSH q a;LLEN q;GET b;", "ab|qq|" },
-    { "LPUSH q a;LTRIM q 0 9;LPUSH q b;DEL q;", "qqqq|" },
-    { "SET a 1;ZADD z 1 a;DEL x;UNLINK y;", "a|z|xy|" },
-    { "SET a 1;DEL w;SET b 1;DEL x;DEL y;", "ab|w|xy|" },
-    { "GET a;DEL x y;SET y 1;SET b 1;", "ab|xyy|" },
-    { "SET a 1;LREM q 1 a;DEL l;", "a|q|l|" },
-    { "SET a 1;XACK s g 1;SET b 1;XACK s g 2;", "ab|ss|" },
-    { "SET l 1 PX 9 nx;SETNX m 1;GET a;SET b 1;DEL l;", "lm|ab|l|" },
-    { "SET a 1;PUBLISH p a;SET b 1;PUBLISH r b;", "ab|pr|" },
-    { "SET a 1;DEL b;SELECT 1;SET c 1;", "a|b|c|" },
+static const struct {
+    order_scope_t scope;
+    const char *commands, *rounds;
+} s_pipelines[] = {
+    { ORDER_TOTAL, "SET a 1;SET {a}x 1;GET b;PUBLISH p 1;PUBLISH r 1;SET a 2;", "a{a}x|b|pr|a|" },
+    { ORDER_PER_KEY, "SET a 1;LPUSH q a;GET b;DEL x y;", "aqbxy|" },
+    { ORDER_PER_KEY, "SET a 1;PUBLISH p a;SET b 1;PUBLISH r b;", "a|pb|r|" },
+    { ORDER_PER_KEY, "SET a 1;DEL b;SELECT 1;SET c 1;", "ab|c|" },
+    { ORDER_PER_SLOT, "SET a 1;MSET b 1 {b}x 1;DEL c {c}x;GET d;", "abcd|" },
 };
 
-TEST_LOOP (commands_wait_as_their_kinds_require, 0, sizeof s_pipelines / sizeof s_pipelines[0])
+static void
+s_set_scope (order_scope_t scope)
 {
-    s_type (s_pipelines[_i][0]);
-    s_expect_rounds (s_pipelines[_i][1]);
+    s_rig.gateway->context.config.orders_per_key = scope == ORDER_PER_KEY;
+    s_rig.talks[0]->clustered = scope == ORDER_PER_SLOT;
 }
 
-TEST (a_held_message_does_not_overtake_the_retry_of_an_earlier_one)
+//  These are inline commands, which are never merged.
+TEST_LOOP (commands_wait_as_their_scope_requires, 0, sizeof s_pipelines / sizeof s_pipelines[0])
 {
-    s_type ("PUBLISH p 1;SET a 1;PUBLISH r 2;");
-    s_busy_key = "p";
-    s_round (ZGRID_OK);
-    s_busy_key = NULL;
-    ck_assert (!s_round (ZGRID_OK));
-    s_rig.moment.now += UPSTREAM_AGAIN_MS;
-    gateway_clock (s_rig.gateway, s_rig.moment);
-    gateway_turn (s_rig.gateway);
-    s_expect_rounds ("pa|p|r|");
-}
-
-TEST (a_strict_order_overlaps_only_within_a_partition)
-{
-    s_rig.gateway->context.config.strict_order = true;
-    s_type ("SET a 1;SET {a}x 1;GET b;PUBLISH p 1;SET a 2;");
-    s_expect_rounds ("a{a}x|b|p|a|");
-}
-
-TEST (a_bulk_load_takes_few_rounds)
-{
-    char text[100];
-    unsigned rounds = 0;
-    for (int at = 0; at < 1000; at++) {
-        snprintf (text, sizeof text, "HSET h%d f 1;SADD s%d x;ZADD z 1 %d;", at, at, at);
-        s_type (text);
-    }
-    while (s_round (ZGRID_OK))
-        rounds++;
-    ck_assert_uint_le (rounds, 10);
+    s_set_scope (s_pipelines[_i].scope);
+    s_type (s_pipelines[_i].commands);
+    s_expect_rounds (s_pipelines[_i].rounds);
 }
 
 TEST_LOOP (a_timeout_cancels_what_has_waited_but_not_what_is_sent_later, 0, 2)
@@ -209,13 +175,14 @@ TEST_LOOP (a_timeout_cancels_what_has_waited_but_not_what_is_sent_later, 0, 2)
                       "\r\n+OK\r\n");
 }
 
-//  MSET still waits for its other key when SETNX releases the last command.
+//  MSET still waits for its other key when the last command arrives.
 TEST (a_timeout_of_one_key_cancels_before_its_command_has_ended)
 {
+    s_set_scope (ORDER_PER_KEY);
     s_late_key = "a";
     s_lost_key = "b";
-    s_type ("MSET a 1 b 1;SETNX c 1;APPEND d 1;");
-    s_expect_rounds ("abc|");
+    s_type ("MSET a 1 b 1;PUBLISH p 1;APPEND d 1;");
+    s_expect_rounds ("ab|");
 }
 
 //  The second connection's command shares a batch with a cancelled one, and must still be sent.
@@ -223,10 +190,11 @@ TEST (a_timeout_cancels_what_waits_for_room_in_the_window)
 {
     gateway_config_t config = redis_rig_config ();
     config.window_records = 2;
+    config.orders_per_key = true;
     redis_rig_close (&s_rig);
     redis_rig_open (&s_rig, &config);
     redis_rig_set_view (&s_rig, 1, 3);
-    s_set_replicas (2, 1);
+    s_set_replicas ();
     s_type ("SET a 1;SET b 1;SET a 2;");
     s_type_at (1, "SET z 1;");
     s_round (ZGRID_TIMEOUT);
@@ -306,18 +274,18 @@ static const struct {
     const char *commands, *rounds;
     unsigned errors;
 } s_refused_pipelines[] = {
-    { "SET a 1;LPUSH q a;ZADD z 1 a;XACK s g 1;PUBLISH p a;", "a|", 5 },
+    { "SET a 1;LPUSH q a;SET b 1;XACK s g 1;PUBLISH p a;", "a|", 5 },
     { "SET a 1;LPUSH q a;LLEN q;DEL l;HDEL h f;", "a|q|l|h|", 2 },
-    { "SET a 1;SELECT 0;SADD s a;GET b;SET c 1;SPUBLISH p a;DEL l;", "a|bc|l|", 3 },
+    { "SET a 1;SELECT 0;SADD s a;GET b;SET c 1;SPUBLISH p a;DEL l;", "a|b|l|", 4 },
     { "SET a 1;RENAME a b;LMOVE q r LEFT LEFT;SMOVE s t a;SUNIONSTORE s t;", "a|", 5 },
     { "SET a 1;MULTI;GET b;SET c 1;EXEC;GET d;", "a|d|", 2 },
     { "SET a 1;MULTI;GET b;DEL b;EXEC;", "a|b|", 1 },
     { "SET a 1;EVAL \"redis.call('LPUSH', KEYS[1], 1)\" 1 q;EVALSHA 0 0;", "a|", 3 },
-    { "LPUSH q a;SELECT 0;LPUSH r a;", "q|r|", 1 },
-    { "LPUSH q a;PUBLISH p a;LPUSH r a;", "q|", 3 },
+    { "SET a 1;EVAL \"local run = redis.call run('SET', KEYS[1], 1)\" 1 b;", "a|", 2 },
+    { "SET a 1;EVAL \"redis.call('GET' .. 'SET', KEYS[1], 1)\" 1 b;", "a|", 2 },
 };
 
-TEST_LOOP (a_refusal_cancels_what_would_announce_its_data, 0,
+TEST_LOOP (a_refusal_cancels_what_may_add_data, 0,
            3 * sizeof s_refused_pipelines / sizeof s_refused_pipelines[0])
 {
     s_refusal = (unsigned) _i % 3;
@@ -327,56 +295,12 @@ TEST_LOOP (a_refusal_cancels_what_would_announce_its_data, 0,
     ck_assert_uint_eq (s_count_replies (s_refusals[_i % 3].reply), s_refused_pipelines[_i / 3].errors);
 }
 
-#define S_STORE "EVAL \"redis.call('SET', KEYS[1], 1)\" 1 a;"
-#define S_PUSH "EVAL \"redis.call('LPUSH', KEYS[1], 1)\" 1 b;"
-
-static const char *const s_overlapping[] = { "ZADD a 1 a;LPUSH b a;", S_STORE S_PUSH };
-
-//  Lets the gateway know that writes to "a" get the error of that number in s_refusals.
-static void
-s_foretell (unsigned refusal)
+TEST (a_refusal_does_not_cancel_the_release_of_a_lock)
 {
-    s_refusal = refusal;
-    if (refusal < 2) {
-        s_set_replicas ((uint8_t) refusal, (uint8_t) (refusal + 1));
-        return;
-    }
-    s_type ("SET a 1;");
+    s_type ("SET a 1;EVAL \"if redis.call('get', KEYS[1]) then redis.pcall ('DEL', KEYS[1]) end\" 1 l;");
     s_round (ZGRID_UNAVAILABLE);
-    redis_rig_turn (&s_rig);
-    buf_reset (&s_rig.said[0]);
-    buf_reset (&s_keys);
-}
-
-//  Returns how many of these commands are in flight together at first, and refuses those.
-static size_t
-s_refuse_first_round (const char *text)
-{
-    s_type (text);
-    s_round (ZGRID_UNAVAILABLE);
-    return s_keys.size - strlen ("|");
-}
-
-TEST_LOOP (nothing_is_announced_during_a_write_that_will_be_refused, 0, 3 * 2)
-{
-    s_foretell (_i % 3);
-    ck_assert_uint_eq (s_refuse_first_round (s_overlapping[_i / 3]), 1);
-    ck_assert (!s_round (ZGRID_OK));
-    ck_assert_uint_eq (s_count_replies (s_refusals[_i % 3].reply), 2);
-}
-
-TEST_LOOP (pushes_and_scripts_overlap_again_after_the_fault, 0, 3 * 2)
-{
-    s_foretell (_i % 3);
-    s_set_replicas (2, 2);
-    redis_rig_pass (&s_rig, 10000);
-    ck_assert_uint_eq (s_refuse_first_round (s_overlapping[_i / 3]), 2);
-}
-
-TEST (pushes_to_healthy_partitions_keep_overlapping)
-{
-    s_foretell (1);
-    ck_assert_uint_eq (s_refuse_first_round ("LPUSH b a;LPUSH c a;"), 2);
+    s_lost_key = "l";
+    s_expect_rounds ("a|l");
 }
 
 TEST (a_refusal_does_not_cancel_what_is_sent_later)
@@ -400,13 +324,10 @@ TEST (a_refusal_does_not_cancel_commands_on_an_ap_map)
     view->maps_count = 0;
 }
 
-TEST_LOOP (a_refusal_cancels_pushes_under_a_total_order, 0, 2)
+TEST (a_refusal_cancels_the_later_waves_of_a_standalone_node)
 {
-    if (_i) {
-        gateway_set_view (s_rig.gateway, &(view_t *) { NULL });
-        s_rig.gateway->context.config.routers = s_rig.gateway->context.config.actors = 16;
-    } else
-        s_rig.gateway->context.config.strict_order = true;
+    gateway_set_view (s_rig.gateway, &(view_t *) { NULL });
+    s_rig.gateway->context.config.routers = s_rig.gateway->context.config.actors = 16;
     s_refusal = 2;
     s_type ("SADD a 1;LPUSH b a;DEL a;");
     s_round (ZGRID_UNAVAILABLE);
@@ -421,7 +342,7 @@ TEST (another_error_cancels_nothing)
     s_expect_rounds ("a|q|");
 }
 
-TEST_LOOP (held_commands_outlive_the_end_of_input_but_not_their_connection, 0, 2)
+TEST_LOOP (waiting_commands_outlive_the_end_of_input_but_not_their_connection, 0, 2)
 {
     s_type ("SET a 1;LPUSH q a;");
     if (_i)
@@ -439,9 +360,8 @@ TEST (a_local_read_does_not_overtake_one_that_was_sent)
     s_expect_rounds ("qb|");
 }
 
-TEST (a_strict_order_sends_several_keys_as_one_request)
+TEST (a_command_on_several_keys_is_one_request)
 {
-    s_rig.gateway->context.config.strict_order = true;
     uint64_t before = gateway_stats (s_rig.gateway)->asked;
     redis_rig_words (&s_rig, "MSET a 1 {a}b 2", "+OK");
     redis_rig_words (&s_rig, "LPUSH {a}l x", ":1");

@@ -38,7 +38,8 @@ func (e event) isValid() bool {
 	for _, status := range statuses[e.Op] {
 		known = known || e.Status == status || e.Status == "maybe" || e.Status == "nothing"
 	}
-	lacksValues := strings.HasPrefix(e.Op, "txn_") && e.Status == "ok" && len(e.Values) == 0
+	hasValues := strings.HasPrefix(e.Op, "txn_") && e.Op != "txn_put" || e.Op == "get_steps"
+	lacksValues := hasValues && e.Status == "ok" && len(e.Values) == 0
 	return known && !lacksValues && e.Start <= e.End
 }
 

@@ -26,10 +26,15 @@ var statuses = map[string][]string{
 	"lock":   {"ok"},
 	"unlock": {"ok", "notfound"},
 
-	// These operate on a counter that is stored in several keys, and report the value that they saw in each.
+	// These operate on a number that is stored in several keys, and report the value that they saw in each.
 	"txn_get":    {"ok"},
+	"txn_put":    {"ok"},
 	"txn_incr":   {"ok"},
 	"txn_follow": {"ok"},
+
+	// A pipeline creates the keys of a sequence, one in each step. Its state is the number of steps so far.
+	"step":      {"ok"},
+	"get_steps": {"ok"},
 }
 
 // execute returns what a single correct server would reply, and the key's next state.
@@ -73,6 +78,22 @@ func stepTransaction(before register, op event) (bool, register) {
 	if op.Op == "txn_incr" {
 		return legal, register{true, before.value + 1}
 	}
+	if op.Op == "txn_put" {
+		return true, register{true, op.Value}
+	}
+	return legal, before
+}
+
+// stepSequence requires the steps in their order. A reader gets the keys from last to first, so the first one that it
+// finds was the latest at some instant, and it must find all before that one too.
+func stepSequence(before register, op event) (bool, register) {
+	if op.Op == "step" && op.Value == before.value+1 {
+		return true, register{true, op.Value}
+	}
+	legal := op.Op == "get_steps" || op.Status == "maybe"
+	for i, value := range op.Values {
+		legal = legal && (value != 0) == (int64(i) < before.value)
+	}
 	return legal, before
 }
 
@@ -80,8 +101,10 @@ func step(before register, op event) (bool, register) {
 	switch op.Op {
 	case "lock", "unlock":
 		return stepLock(before, op)
-	case "txn_get", "txn_incr", "txn_follow":
+	case "txn_get", "txn_put", "txn_incr", "txn_follow":
 		return stepTransaction(before, op)
+	case "step", "get_steps":
+		return stepSequence(before, op)
 	}
 	status, result, after := execute(before, op)
 	return op.Status == "maybe" || op.Status == status && op.Result == result, after
@@ -90,7 +113,7 @@ func step(before register, op event) (bool, register) {
 func describe(op event) string {
 	request := fmt.Sprintf("%s(%s, %d)", op.Op, op.Key, op.Value)
 	switch op.Op {
-	case "get", "del", "lock", "txn_get", "txn_incr", "txn_follow":
+	case "get", "del", "lock", "txn_get", "txn_incr", "txn_follow", "get_steps":
 		request = fmt.Sprintf("%s(%s)", op.Op, op.Key)
 	case "cas":
 		request = fmt.Sprintf("cas(%s, %d, %d)", op.Key, op.Expected, op.Value)

@@ -21,7 +21,9 @@ typedef struct {
     uint32_t slot, partition;      // Those of that key
     uint32_t flags;                // For batch_request_t
     uint32_t scripts, transactions;
+    uint32_t rounds; // When merging: the round trips that its commands would take one by one
     bool is_merged;
+    bool needs_sandbox; // When merging: records alone cannot express it
     bool spans; // Its declared keys are in several partitions
     bool reads, writes;
     bool publishes; // It has a PUBLISH, or a script that could call one
@@ -32,6 +34,7 @@ typedef struct redis_batch {
     batch_plan_t plan;
     uint64_t began; // Nanoseconds
     bool is_replanned;     // Its commands may form another batch at once
+    bool was_executed;
     batch_result_t result; // Its count is 0 until the RUN has succeeded
     batch_item_t items[];
 } redis_batch_t;

@@ -6,21 +6,37 @@
 #include <zgrid_error.h>
 
 #include "base/mem.h"
+#include "base/text/args.h"
 #include "storage/operations/in_place.h"
 #include "redis/connection/acl.h"
 #include "redis/connection/route.h"
-#include "redis/topology/cluster_redirect.h"
 #include "redis/topology/slots.h"
 #include "redis/protocol/confinement.h"
 #include "redis/scripting/batch_sender.h"
 #include "protocol/slot.h"
 
 #define S_BYTES_MAX (256U << 10)
+#define S_MERGED_BYTES_MAX (2U << 20)
+#define S_MERGED_REPLY_BYTES (8U << 20)                       // As estimated from earlier replies
 #define S_WINDOW (GATEWAY_OUTPUT_PAUSE / GATEWAY_REPLY_LEAST) // Single commands that can be in flight
-#define S_PROBE 3      // This many commands show whether a pipeline is of a kind that gains nothing
-#define S_MERGED_MIN 4 // Fewer transactions are faster one by one than in a commit across partitions
-#define S_FILTER_BITS 4096
+#define S_PROBE 3          // This many commands show whether a pipeline is of a kind that gains nothing
+#define S_MERGED_MIN 2     // The round trips that a commit across partitions must replace
+#define S_SANDBOXED_MIN 4  // The same if it has to read its keys into a sandbox first
+#define S_SANDBOXED_AFTER 8 // A merge that has already saved this many round trips stays out of the sandbox
 #define S_NO_SLOT UINT32_MAX
+#define S_NO_PARTITION UINT32_MAX
+
+//  The state of a scan that merges. A *unit* is a transaction, or a command outside of one.
+typedef struct {
+    uint32_t partition; // Of the latest key
+    uint32_t previous;  // That of the previous unit, if the next command could overlap with it there
+    uint32_t keys;      // Of the current unit
+    bool unit_spans;    // Those are in several partitions
+    bool sees_ttl, has_multi;
+    uint32_t reads;
+    //  Hashes of the keys to which it may push. The first `pushed_before` belong to earlier units.
+    uint32_t pushed_count, pushed_before;
+} s_merge_t;
 
 typedef struct {
     const redis_connection_t *connection;
@@ -29,11 +45,12 @@ typedef struct {
     uint32_t rights; // Of the user, on the database
     bool may_span, in_multi;
     bool is_scattered; // It has stopped at a key of another partition
+    uint32_t keys;     // Of the latest command
     uint32_t direct;   // Commands that are at least as cheap alone
+    s_merge_t merge;
     batch_command_t parsed;
     batch_item_t items[BATCH_COMMANDS_MAX];
-    //  When merging: the slots to which earlier transactions, and all commands so far, may have pushed.
-    uint8_t pushed_before[S_FILTER_BITS / 8], pushed[S_FILTER_BITS / 8];
+    uint32_t pushed[BATCH_COMMANDS_MAX];
 } s_scan_t;
 
 static unsigned
@@ -50,16 +67,110 @@ s_connection_obstacles (const redis_connection_t *connection)
     return 0;
 }
 
-//  A blocked client must get a pushed element before a later transaction can remove it.
+//  ------------------------------------------------------------------------------------------------
+//  Merging
+
+//  Blocking commands wait for lists, sorted sets and streams.
 static bool
-s_may_merge_key (s_scan_t *self, const command_t *command, uint32_t slot)
+s_only_pushes (const command_t *command)
 {
-    uint32_t at = slot % S_FILTER_BITS / 8, bit = 1U << slot % 8;
-    if (command->order == ORDER_SIGNAL || command->flags & COMMAND_ALONE)
-        self->pushed[at] |= (uint8_t) bit;
-    return command->order == ORDER_SIGNAL || !(command->flags & COMMAND_WRITE)
-           || !(self->pushed_before[at] & bit);
+    return (command->flags & (COMMAND_DENYOOM | COMMAND_ALONE)) == COMMAND_DENYOOM
+           && (command->group == COMMAND_GROUP_LIST || command->group == COMMAND_GROUP_SORTED_SET
+               || command->group == COMMAND_GROUP_STREAM || command->group == COMMAND_GROUP_GEO);
 }
+
+//  Trims and TTLs follow a push in many pipelines, and are meant to leave the new element.
+static bool
+s_may_take (const command_t *command, const batch_command_t *parsed)
+{
+    int64_t time;
+    if (!(command->flags & (COMMAND_WRITE | COMMAND_MAY_WRITE)) || command->flags & COMMAND_TRIMS)
+        return false;
+    if (command->flags & COMMAND_SEES_TTL)
+        return parsed->count > 2 && word_int (parsed->args[2], &time) && time <= 0;
+    return !s_only_pushes (command);
+}
+
+//  A blocked client must get a pushed element before a later unit can remove it. Returns false if this
+//  command could.
+static bool
+s_respects_blocked_clients (s_scan_t *self, const command_t *command, bytes_t key)
+{
+    s_merge_t *merge = &self->merge;
+    bool pushes = s_only_pushes (command) || command->flags & COMMAND_ALONE;
+    bool takes = merge->pushed_before && s_may_take (command, &self->parsed);
+    uint32_t hash = pushes || takes ? (uint32_t) hash_bytes (key) : 0;
+    for (uint32_t at = 0; takes && at < merge->pushed_before; at++)
+        if (self->pushed[at] == hash)
+            return false;
+    if (pushes && merge->pushed_count == BATCH_COMMANDS_MAX)
+        return false;
+    if (pushes)
+        self->pushed[merge->pushed_count++] = hash;
+    return true;
+}
+
+//  A command for a partition that is down must not hold up the earlier ones, or make them fail.
+static bool
+s_may_merge_key (s_scan_t *self, const command_t *command, bytes_t key, uint32_t partition)
+{
+    s_merge_t *merge = &self->merge;
+    merge->unit_spans = merge->unit_spans || (merge->keys && partition != merge->partition);
+    merge->partition = partition;
+    merge->keys++;
+    return !order_expects_fault (self->connection, partition, self->plan.writes)
+           && s_respects_blocked_clients (self, command, key);
+}
+
+static bool
+s_may_merge_command (s_scan_t *self, const command_t *command)
+{
+    const redis_connection_t *connection = self->connection;
+    batch_plan_t *plan = &self->plan;
+    s_merge_t *merge = &self->merge;
+    bool is_script = self->parsed.kind == BATCH_SCRIPT;
+    bool computes = command->flags & (COMMAND_ALONE | COMMAND_REHEARSED | COMMAND_MOVABLEKEYS);
+    bool needs_sandbox = computes || command->rights == RIGHT_PUBLISH;
+    if (self->in_multi ? is_script : !order_is_atomic (connection) || (computes && !is_script))
+        return false;
+    if (!self->in_multi && needs_sandbox && !plan->needs_sandbox && plan->rounds >= S_SANDBOXED_AFTER)
+        return false;
+    if (command->flags & (COMMAND_WRITE | COMMAND_MAY_WRITE) && gateway_is_full (connection->gateway))
+        return false;
+    if (!self->in_multi && command->flags & COMMAND_READONLY
+        && ++merge->reads * connection->expected > S_MERGED_REPLY_BYTES)
+        return false;
+    plan->needs_sandbox = plan->needs_sandbox || needs_sandbox;
+    merge->has_multi = merge->has_multi || self->in_multi;
+    merge->sees_ttl = merge->sees_ttl || is_script || command_sees_ttl (command, self->parsed.count);
+    //  Records apply a default TTL at once, as single commands do. In a transaction or a sandbox, it applies
+    //  at the end, which would be too late for the units that follow.
+    return !merge->sees_ttl || !(merge->has_multi || plan->needs_sandbox)
+           || !gateway_default_ttl (connection->gateway, connection->database);
+}
+
+//  Counts the round trip that the unit would take alone. Returns false if it has to stay out.
+static bool
+s_end_unit (s_scan_t *self)
+{
+    s_merge_t *merge = &self->merge;
+    //  Scripts on several partitions share their commits with those of other connections (optimistic.h).
+    if (self->parsed.kind == BATCH_SCRIPT && merge->unit_spans)
+        return false;
+    bool overlaps = self->parsed.kind == BATCH_PLAIN && merge->keys == 1;
+    uint32_t lane = !overlaps                                           ? S_NO_PARTITION
+                    : gateway_is_standalone (self->connection->gateway) ? 0
+                                                                        : merge->partition;
+    self->plan.rounds += !overlaps || lane != merge->previous;
+    merge->previous = lane;
+    merge->keys = 0;
+    merge->unit_spans = false;
+    merge->pushed_before = merge->pushed_count;
+    return true;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Scanning
 
 //  A batch runs at the storage actor of its key, and can wait only for higher ones (in_place_scope.c). Where
 //  other routers compete for them, it should therefore start at the lowest actor that it needs.
@@ -86,7 +197,7 @@ s_add_key (s_scan_t *self, const command_t *command, bytes_t key)
         plan->key_size = (uint32_t) key.size;
     }
     if (plan->is_merged)
-        return s_may_merge_key (self, command, slot);
+        return s_may_merge_key (self, command, key, partition);
     plan->spans = plan->spans || is_elsewhere;
     self->is_scattered = plan->flags & BATCH_ONE_SLOT ? slot != plan->slot : plan->spans && !self->may_span;
     return !self->is_scattered;
@@ -98,6 +209,7 @@ s_add_keys (s_scan_t *self, const command_t *command)
     const batch_plan_t *plan = &self->plan;
     command_keys_t keys;
     command_keys (command, self->parsed.args, self->parsed.count, &keys);
+    self->keys = keys.count;
     bool takes_any_key = (plan->spans && !s_may_start_lower (self))
                          || (gateway_config (self->connection->gateway)->partitions == 1
                              && plan->slot != S_NO_SLOT && !(plan->flags & BATCH_ONE_SLOT));
@@ -114,8 +226,9 @@ s_add_script (s_scan_t *self)
     gateway_t *gateway = self->connection->gateway;
     batch_plan_t *plan = &self->plan;
     script_step_t step;
-    if (plan->is_merged || !gateway_config (gateway)->interpreter || ++plan->scripts > BATCH_SCRIPTS_MAX
-        || batch_find_script (&self->parsed, gateway_texts (gateway), &step) != ZGRID_OK)
+    if (!gateway_config (gateway)->interpreter || ++plan->scripts > BATCH_SCRIPTS_MAX
+        || batch_find_script (&self->parsed, gateway_texts (gateway), &step) != ZGRID_OK
+        || (plan->is_merged && !script_texts_is_confined (gateway_texts (gateway), step.id)))
         return false;
     plan->publishes = true;
     plan->writes = plan->writes || !(step.reads || script_seems_read_only (step.source));
@@ -147,17 +260,11 @@ s_add (s_scan_t *self, const command_t *command)
     batch_kind_t kind = self->parsed.kind;
     plan->has_waits = plan->has_waits || command->flags & (COMMAND_ALONE | COMMAND_PUBSUB);
     if (kind == BATCH_MULTI || kind == BATCH_EXEC) {
-        if (plan->is_merged)
-            memcpy (self->pushed_before, self->pushed, sizeof self->pushed);
         plan->transactions += kind == BATCH_EXEC;
         self->in_multi = !self->in_multi;
         return self->in_multi == (kind == BATCH_MULTI);
     }
-    if (plan->is_merged && !self->in_multi)
-        return false;
-    //  A default TTL applies when its transaction ends, and merged transactions end together.
-    if (plan->is_merged && command_sees_ttl (command, self->parsed.count)
-        && gateway_default_ttl (self->connection->gateway, self->connection->database))
+    if (plan->is_merged && !s_may_merge_command (self, command))
         return false;
     if (command->rights == RIGHT_PUBLISH && !command->first) {
         plan->publishes = plan->writes = true; // The order of messages is recorded in the log
@@ -177,7 +284,7 @@ s_scan_command (s_scan_t *self)
         return false;
     const command_t *command = command_find (parsed->args[0]);
     if (!command || !command_has_handler (command) || !command_has_arity (command, parsed->count)
-        || !s_add (self, command))
+        || !s_add (self, command) || (self->plan.is_merged && !self->in_multi && !s_end_unit (self)))
         return false;
     self->items[self->plan.count++] = (batch_item_t) { .command = command,
                                                        .end = (uint32_t) (self->input.size - self->rest.size),
@@ -202,18 +309,25 @@ s_is_better_alone (const s_scan_t *self)
 static void
 s_scan (s_scan_t *self, uint32_t flags, bool is_merged)
 {
-    uint32_t limit = self->connection->batching.commands_max;
+    const redis_connection_t *connection = self->connection;
+    uint32_t limit = connection->batching.commands_max;
     batch_plan_t complete = self->plan = (batch_plan_t) { .slot = S_NO_SLOT,
                                                           .flags = flags,
                                                           .is_merged = is_merged };
+    self->input = batch_input (connection);
+    self->input.size = sooner (
+        sooner (self->input.size, is_merged ? S_MERGED_BYTES_MAX : S_BYTES_MAX),
+        sooner (gateway_config (connection->gateway)->value_max / 2, connection->limits.request_max));
     self->rest = self->input;
+    self->merge = (s_merge_t) { .previous = S_NO_PARTITION };
     self->in_multi = self->is_scattered = false;
     self->direct = 0;
     while (s_scan_command (self)) {
         if (self->in_multi)
             continue;
         complete = self->plan;
-        if ((limit && complete.count >= limit) || (complete.count >= S_PROBE && s_is_better_alone (self)))
+        if (!is_merged
+            && ((limit && complete.count >= limit) || (complete.count >= S_PROBE && s_is_better_alone (self))))
             break;
     }
     self->plan = complete;
@@ -231,6 +345,19 @@ s_is_worthwhile (const s_scan_t *self)
     return plan->has_waits || self->items[plan->count - 1].end / plan->count <= S_BYTES_MAX / S_WINDOW;
 }
 
+//  True if a scan without merging has stopped at a command that would have to wait for those before it, and
+//  these are too few for a batch of their own.
+static bool
+s_may_gain_by_merging (const s_scan_t *self)
+{
+    const batch_plan_t *plan = &self->plan;
+    const redis_connection_t *connection = self->connection;
+    if (!self->is_scattered || plan->transactions + plan->scripts >= S_SANDBOXED_MIN || plan->count >= S_WINDOW)
+        return false;
+    return self->in_multi
+           || (order_is_atomic (connection) && (self->keys > 1 || !gateway_is_standalone (connection->gateway)));
+}
+
 //  Returns what a scan without merging has found.
 static unsigned
 s_pipeline_obstacles (const s_scan_t *self)
@@ -239,11 +366,8 @@ s_pipeline_obstacles (const s_scan_t *self)
     const gateway_t *gateway = self->connection->gateway;
     node_id_t node = gateway_config (gateway)->node;
     unsigned obstacles = 0;
-    bool ends_in_transaction = self->is_scattered && self->in_multi;
-    if (!ends_in_transaction || self->items[0].kind != BATCH_MULTI || plan->transactions >= S_MERGED_MIN)
+    if (!s_may_gain_by_merging (self))
         obstacles |= OBSTACLE_NOTHING_TO_MERGE;
-    if (gateway_is_full (gateway))
-        obstacles |= OBSTACLE_MEMORY_FULL;
     if (plan->flags & BATCH_ONE_SLOT)
         obstacles |= OBSTACLE_CLUSTER_CLIENT;
     if (plan->slot == S_NO_SLOT)
@@ -265,9 +389,9 @@ s_plan (s_scan_t *self, uint32_t flags)
     route_t route = route_choose (ROUTE_MERGED, obstacles);
     if (route != ROUTE_MERGED)
         return route;
-    memset (self->pushed, 0, sizeof self->pushed);
     s_scan (self, flags, true);
-    if (self->plan.transactions >= S_MERGED_MIN)
+    if (self->plan.slot != S_NO_SLOT
+        && self->plan.rounds >= (self->plan.needs_sandbox ? S_SANDBOXED_MIN : S_MERGED_MIN))
         return route;
     s_scan (self, flags, false);
     return route_after (route, obstacles);
@@ -288,13 +412,9 @@ batch_plan (redis_connection_t *connection)
     scan.rights = batch_sender_rights (connection);
     if (route_choose (ROUTE_MERGED, scan.rights ? 0 : OBSTACLE_NO_RUN) == ROUTE_QUEUE)
         return NULL;
-    scan.input = batch_input (connection);
-    scan.input.size = sooner (
-        sooner (scan.input.size, S_BYTES_MAX),
-        sooner (gateway_config (gateway)->value_max / 2, connection->limits.request_max));
     scan.may_span = gateway_is_standalone (gateway) && gateway_may_span (gateway);
     scan.items[0].kind = BATCH_PLAIN;
-    uint32_t flags = cluster_is_aware (connection) ? BATCH_ONE_SLOT : 0U;
+    uint32_t flags = redis_connection_is_cluster_client (connection) ? BATCH_ONE_SLOT : 0U;
     route_t route = s_plan (&scan, flags);
     if (route != ROUTE_QUEUE && !order_may_start_batch (connection))
         route = route_choose (route, OBSTACLE_WOULD_OVERTAKE);

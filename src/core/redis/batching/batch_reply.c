@@ -4,6 +4,7 @@
 
 #include <sys/param.h>
 
+#include "base/fault_rules.h"
 #include "base/mem.h"
 #include "redis/protocol/resp_error.h"
 #include "redis/transactions/transaction.h"
@@ -68,7 +69,7 @@ s_count_commands (const redis_batch_t *self, redis_connection_t *connection, uin
     for (const batch_item_t *item = self->items; item < self->items + count; item++)
         if (item->kind == BATCH_MULTI)
             command_stats_add (stats, item->command, false, 0);
-        else if (item->is_queued ? self->result.count > 0 : !is_slow)
+        else if (item->is_queued ? self->was_executed : !is_slow)
             command_stats_add (stats, item->command, item->has_failed,
                                item->is_queued ? COMMAND_UNTIMED : took);
     if (is_slow)
@@ -108,25 +109,31 @@ s_acknowledge (const batch_item_t *item, buf_t *out)
     return true;
 }
 
-//  Divides the array that the merged transaction has returned. That one has already been counted.
+//  Divides the array that the merged transaction has returned. That one has already been counted, and so have
+//  the errors of its commands.
 static uint32_t
-s_answer_merged (const redis_batch_t *self, redis_connection_t *connection, bytes_t replies)
+s_answer_merged (redis_batch_t *self, redis_connection_t *connection, bytes_t replies)
 {
     buf_t *out = &connection->output;
+    gateway_stats_t *stats = gateway_counters (connection->gateway);
     uint32_t queued = 0;
     while (replies.size && !bytes_strip_prefix (&replies, "\r\n"))
         replies = bytes_after (replies, 1);
-    for (const batch_item_t *item = self->items; item < self->items + self->plan.count; item++) {
+    for (batch_item_t *item = self->items; item < self->items + self->plan.count; item++) {
         queued += item->is_queued;
         if (s_acknowledge (item, out))
             continue;
-        resp_write_array ((resp_writer_t) { out, connection->protocol }, queued);
-        for (; queued; queued--) {
+        bool is_exec = item->kind == BATCH_EXEC;
+        if (is_exec)
+            resp_write_array ((resp_writer_t) { out, connection->protocol }, queued);
+        for (batch_item_t *answered = item - queued; answered < item + !is_exec; answered++) {
             bytes_t reply = batch_next_reply (&replies);
+            answered->has_failed = bytes_has_prefix (reply, "-");
             buf_add (out, reply.data, reply.size);
         }
+        queued = 0;
     }
-    gateway_counters (connection->gateway)->transactions += self->plan.transactions - 1;
+    stats->transactions = stats->transactions - 1 + self->plan.transactions;
     return self->plan.count;
 }
 
@@ -146,23 +153,35 @@ s_fail_all (redis_batch_t *self, redis_connection_t *connection, bytes_t error)
     return self->plan.count;
 }
 
-//  Any error but MAYBE and TIMEOUT means that nothing was executed, and may concern just one of the commands.
+//  Any error but MAYBE means that nothing was executed, and may concern just one of the commands. The timeout
+//  of a RUN concerns them all, because they use one partition.
+static bool
+s_runs_again (const redis_batch_t *self, resp_error_t error)
+{
+    if (self->plan.is_merged)
+        return error == RESP_ERROR_MAYBE ? LEFT_OUT (merged_once) : !LEFT_OUT (merged_retry);
+    return error != RESP_ERROR_MAYBE && error != RESP_ERROR_TIMEOUT;
+}
+
 static uint32_t
-s_answer (redis_batch_t *self, const redis_request_t *request)
+s_answer (redis_batch_t *self, redis_request_t *request)
 {
     redis_connection_t *connection = request->connection;
     bytes_t reply = buf_bytes (&request->reply);
+    self->was_executed = self->result.count || (reply.size && !request->timing.has_failed);
     if (self->result.count)
         return s_answer_from_primary (self, connection);
     if (reply.size == 0)
         return 0;
-    if (!request->timing.has_failed)
+    if (self->was_executed)
         return s_answer_merged (self, connection, reply);
-    const resp_error_t error = resp_error_of_reply (reply);
-    if (error == RESP_ERROR_MAYBE || error == RESP_ERROR_TIMEOUT || connection->state >= CONNECTION_CLOSING)
-        return s_fail_all (self, connection, reply);
-    gateway_counters (connection->gateway)->errors--;
-    return 0;
+    if (s_runs_again (self, resp_error_of_reply (reply)) && connection->state < CONNECTION_CLOSING) {
+        gateway_counters (connection->gateway)->errors--;
+        return 0;
+    }
+    if (!LEFT_OUT (merged_cancels))
+        order_note_timeout (request);
+    return s_fail_all (self, connection, reply);
 }
 
 //  A batch that is cut short or declined wastes work at the primary, so the connection adapts.
@@ -198,7 +217,8 @@ redis_batch_finish (redis_request_t *request)
         if (answered) {
             s_count_commands (self, connection, answered);
             connection->read += self->items[answered - 1].end;
-            connection->expected = MAX (self->result.replies.size / answered, GATEWAY_REPLY_LEAST);
+            connection->expected = MAX ((self->result.replies.size + request->reply.size) / answered,
+                                        GATEWAY_REPLY_LEAST);
         }
     }
     mem_free (self);

@@ -87,7 +87,7 @@ s_send (redis_request_t *request)
 }
 
 //  ------------------------------------------------------------------------------------------------
-//  Merged transactions
+//  Merging
 
 static void
 s_run_merged (redis_request_t *request)
@@ -100,7 +100,8 @@ s_run_merged (redis_request_t *request)
     bool fits = true;
     multi->orders_messages = publisher_is_ordered (request->gateway);
     for (bytes_t input = s_commands (request); fits && batch_next_command (&input, &command); item++)
-        fits = !item->is_queued || !multi_queue (multi, item->command, command.args, command.count, &limits);
+        fits = item->kind == BATCH_MULTI || item->kind == BATCH_EXEC
+               || !multi_queue (multi, item->command, command.args, command.count, &limits);
     if (fits && !multi_plan (multi, &culprit))
         transaction_run (request, trial_run);
     else {

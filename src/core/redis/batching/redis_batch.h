@@ -1,5 +1,5 @@
 //  redis_batch: executes a connection's consecutive commands as one request (ADR 93). Those for one
-//  partition go to its primary in a RUN. Consecutive transactions on several partitions share one commit.
+//  partition go to its primary in a RUN. Those for several are *merged* into one transaction (ADR 127).
 //
 //  The commands stay in the input buffer until their outcome is known. If the batch is declined, the
 //  connection simply continues with them one by one.

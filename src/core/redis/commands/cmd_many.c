@@ -1,4 +1,5 @@
-//  cmd_many: commands with several keys: sends one record per key, and replies when all are answered.
+//  cmd_many: commands with several keys. They have one record per key, and these form one transaction unless
+//  the order is per key (connection/command_order.h).
 //  SPDX-License-Identifier: MPL-2.0
 
 #include <zgrid_error.h>
@@ -31,11 +32,18 @@ s_send_separately (redis_request_t *request, const s_keys_t *keys, bytes_t map)
 {
     for (uint32_t at = 0; at < keys->count && !request_is_done (request); at++) {
         grid_request_t record = s_record (request, keys, map, at);
-        if (keys->op == OP_GET && !request_is_atomic (request)
-                ? !request_read (request, record.key, keys->then, at)
-                : !request_send (request, &record, keys->then, at))
+        if (keys->op == OP_GET ? !request_read (request, record.key, keys->then, at)
+                               : !request_send (request, &record, keys->then, at))
             return;
     }
+}
+
+//  True if the transaction was refused for lack of something that single deletions do not need.
+static bool
+s_lacks_room (const reply_t *reply)
+{
+    return reply->status == ZGRID_TOOBIG || reply->status == ZGRID_NOMEM
+           || (reply->status == ZGRID_UNAVAILABLE && refusal_of (reply) == REFUSAL_DISK);
 }
 
 static void
@@ -46,8 +54,7 @@ s_executed (redis_request_t *request, const reply_t *reply, uint64_t mark)
     mp_reader_t reader;
     (void) mark;
     buf_reset (request_scratch (request));
-    //  A transaction needs memory, but deleting keys must work even if there is none.
-    if (reply->status == ZGRID_TOOBIG || (reply->status == ZGRID_NOMEM && keys.op != OP_PUT))
+    if (keys.op == OP_DEL && s_lacks_room (reply) && request_may_send_more (request))
         s_send_separately (request, request_state (request, 0), request_map (request));
     else if (!exec_value_open (reply, keys.count, &reader))
         request_fail_status (request, reply->status == ZGRID_OK ? &one : reply);
@@ -62,23 +69,27 @@ s_executed (redis_request_t *request, const reply_t *reply, uint64_t mark)
         }
 }
 
-//  A command that is too large for a transaction still works, but key by key.
+//  Whatever was stored can be deleted, so a deletion that is too large for a transaction goes key by key.
 static void
 s_send (redis_request_t *request, const s_keys_t *keys, bytes_t map)
 {
-    if (!request_is_atomic (request) || keys->count > EXEC_RECORDS_LARGE) {
+    if (!request_is_atomic (request)) {
         s_send_separately (request, keys, map);
         return;
     }
     exec_value_t value = { .partitions = request_config (request)->partitions };
-    for (uint32_t at = 0; at < keys->count; at++) {
+    for (uint32_t at = 0; at < keys->count && keys->count <= EXEC_RECORDS_LARGE; at++) {
         grid_request_t record = s_record (request, keys, map, at);
         exec_value_record (&value, &record);
     }
-    if (value.records.size > request_config (request)->value_max)
+    if (keys->count <= EXEC_RECORDS_LARGE && value.records.size <= request_config (request)->value_max) {
+        if (keys->op != OP_DEL || request_keep (request))
+            transaction_send (request, &value, s_executed, 0);
+    } else if (keys->op == OP_DEL)
         s_send_separately (request, keys, map);
-    else if (request_keep (request))
-        transaction_send (request, &value, s_executed, 0);
+    else
+        request_fail (request, "ERR a command on several keys is limited to 200,000 keys and to "
+                               "limits.value_max bytes; split it up");
     exec_value_clear (&value);
 }
 
@@ -106,7 +117,7 @@ s_is_complete (redis_request_t *request, s_sum_t *sum, const reply_t *reply)
         buf_reset (request_scratch (request));
         buf_add (request_scratch (request), reply->meta.data, reply->meta.size);
     }
-    //  The router has already cancelled the commands that waited for this key. Held ones must not pass them.
+    //  The router has already cancelled the commands that waited for this key. Later ones must not pass them.
     if (sum->failure && !sum->has_timed_out)
         sum->has_timed_out = request_cancel_after_timeout (request, reply);
     if (--sum->left || !sum->failure)

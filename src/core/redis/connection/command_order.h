@@ -1,9 +1,8 @@
 //  command_order: decides when each command of a connection may start (doc/consistency.md).
 //
-//  Commands in the same *lane* may overlap, because the layers below keep their order. A lane is normally a
-//  key. Where the order is *total*, it is a partition, or a whole standalone node. Across lanes, a command
-//  waits for the replies to earlier ones as its kind requires. It either *stalls* in the input buffer, or is
-//  *held* with a copy of its arguments, so that later commands can pass it.
+//  Commands in the same *lane* may overlap, because the layers below keep their order. In a cluster, a lane is
+//  a partition. A command in another lane *stalls* in the input buffer until the earlier ones are answered,
+//  and can then share a commit with those behind it (batching/redis_batch.h).
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef COMMAND_ORDER_H_INCLUDED
 #define COMMAND_ORDER_H_INCLUDED
@@ -19,20 +18,32 @@ typedef struct {
     uint64_t hash, length, until;
 } order_extent_t;
 
+typedef enum {
+    ORDER_NONE,    // It uses no data
+    ORDER_PLAIN,   // Waits as its scope requires
+    ORDER_MESSAGE, // Waits for all other kinds
+    ORDER_BARRIER, // Waits for everything, and everything waits for it
+    ORDER_KINDS
+} order_kind_t;
+
+//  Which of a connection's commands keep their order.
+typedef enum {
+    ORDER_PER_KEY,  // With gateway.order=per-key, and in AP maps
+    ORDER_PER_SLOT, // For cluster clients, which divide a pipeline among the members anyway
+    ORDER_TOTAL
+} order_scope_t;
+
 //  A request's place in the order. It is all zero for one that nothing waits for.
 typedef struct {
-    uint64_t lane;           // 0 if it uses several lanes, or unknown ones
-    uint32_t series; // Consecutive deletes share this number
+    uint32_t lane;           // 0 if it uses several lanes, or unknown ones
     uint16_t only_partition; // For a script that can touch just one partition, its number plus 1
     uint8_t kind;            // An order_kind_t, until the request is done
-    bool is_total : 1;       // The layers below must keep its order relative to other keys
+    uint8_t scope;           // The order_scope_t that the layers below must keep
     bool is_atomic : 1;      // Its keys must be used in one step
-    bool is_held : 1;
-    bool is_chained : 1;   // A script that was prepared early, and starts when it is the oldest command
-    bool runs_in_place : 1; // A script that will be sent to its primary
-    bool is_cancelled : 1; // An earlier command has failed, so it must not start any more
-    bool is_refused : 1;   // That was a refusal, not a timeout
-    bool has_short_reply : 1;
+    bool is_chained : 1;     // A script that was prepared early, and starts when it is the oldest command
+    bool runs_in_place : 1;  // A script that will be sent to its primary
+    bool is_cancelled : 1;   // An earlier command has failed, so it must not start any more
+    bool is_refused : 1;     // That was a refusal, not a timeout
     bool has_sent_read : 1;
 } order_place_t;
 
@@ -40,18 +51,11 @@ typedef struct {
 typedef struct {
     uint32_t kinds;                // A bit for each kind that has unfinished requests
     uint32_t counts[ORDER_KINDS];  // The number of those requests
-    uint64_t lanes[ORDER_KINDS];   // The lane that all of them share, or 0
-    uint32_t series[ORDER_KINDS]; // The series of the oldest
-    uint32_t held;                 // Requests
-    uint32_t short_replies;        // Unfinished requests that have has_short_reply
-    uint32_t sent_reads;           // The same for has_sent_read
-    bool has_changed;              // A request has finished since the held ones were last examined
-    uint64_t held_bytes;           // Their arguments
-    uint64_t *held_keys;           // A Bloom filter, which exists only while requests are held
+    uint32_t lane;                 // The lane that all unfinished plain requests share, or 0
+    uint32_t sent_reads;           // Unfinished requests that have has_sent_read
     uint64_t read_slots;           // A bit for each slot of the sent reads, modulo 64
     uint64_t received, cancel_end; // Offsets in the input stream. Commands before cancel_end are cancelled
-    uint64_t refusal_end;          // Those before this offset are, if they announce data
-    uint32_t refused_kinds;        // A bit for the kind of each refused command before them
+    uint64_t refusal_end;          // Those before this offset are, if they may add data
     char *refusal;                 // Their error
     //  The last decision, if it did not depend on the arguments. It lasts until the connection stops running.
     const command_t *cached_command;
@@ -59,7 +63,7 @@ typedef struct {
     order_place_t cached_place;
 } command_order_t;
 
-typedef enum { ORDER_START, ORDER_HOLD, ORDER_STALL, ORDER_CANCEL } order_verdict_t;
+typedef enum { ORDER_START, ORDER_STALL, ORDER_CANCEL } order_verdict_t;
 
 //  Decides about the connection's next command, which is NULL if it is unknown, and fills in its place.
 order_verdict_t
@@ -78,12 +82,6 @@ order_decide_as_before (const command_order_t *self, const command_t *command, c
 //  Registers the request for an admitted command, just before its handler is called.
 void
 order_start (redis_request_t *request, const order_place_t *place);
-//  The same after ORDER_HOLD and request_keep.
-void
-order_hold (redis_request_t *request, const order_place_t *place);
-//  Passes on the held commands that no longer have to wait, or that were cancelled.
-void
-order_release (redis_connection_t *connection, command_fn *resume);
 //  Frees the memory of a connection that is being destroyed.
 void
 order_clear (command_order_t *self);
@@ -96,9 +94,7 @@ order_finish (command_order_t *self, order_place_t *place)
         return;
     if (--self->counts[place->kind] == 0)
         self->kinds &= ~(1U << place->kind);
-    self->short_replies -= place->has_short_reply;
     self->sent_reads -= place->has_sent_read;
-    self->has_changed = true;
     place->kind = ORDER_NONE;
 }
 
@@ -107,19 +103,26 @@ order_finish (command_order_t *self, order_place_t *place)
 void
 order_note_timeout (redis_request_t *request);
 //  Called before a request fails with CLUSTERDOWN, NOREPLICAS or MISCONF. Cancels only those of the same
-//  commands that wait for it and may announce its data (announcing.h).
+//  commands that wait for it and may add data, so that clients can still read, delete and release locks.
 void
 order_note_refusal (redis_request_t *request, const char *error);
-//  Called when the gateway has a new view, which may show that some writes will be refused.
+//  Called when the gateway has a new view.
 void
 order_note_view (gateway_t *gateway);
 //  Returns the error for a command that was cancelled at this place.
 const char *
 order_cancellation_error (const redis_connection_t *connection, const order_place_t *place);
 
-//  True if all of the connection's commands must take effect in the order in which they were sent.
+//  Returns the scope of the connection's commands on its selected database.
+order_scope_t
+order_scope (const redis_connection_t *connection);
+//  True if its commands on several keys, such as MSET, are transactions.
 bool
-order_is_total (const redis_connection_t *connection);
+order_is_atomic (const redis_connection_t *connection);
+
+//  True if the view shows that a request for this partition would be delayed or refused.
+bool
+order_expects_fault (const redis_connection_t *connection, uint32_t partition, bool writes);
 
 //  Makes all later commands wait for a request that has started, because it may be delayed.
 void

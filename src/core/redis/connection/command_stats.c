@@ -200,7 +200,9 @@ void
 command_stats_finish (redis_request_t *request)
 {
     command_stats_t *self = &request->gateway->command_stats;
-    if (!request->timing.is_timed && !(request->in_multi && self->commands))
+    //  A batch counts its commands itself.
+    if (!request->timing.is_timed
+        && !(request->in_multi && self->commands && !request->connection->batching.current))
         return;
     command_stat_t *stat = &self->commands[request->command - commands];
     uint64_t took = request->timing.is_timed ? s_elapsed (request) : COMMAND_UNTIMED;

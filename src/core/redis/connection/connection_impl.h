@@ -134,6 +134,10 @@ redis_connection_share_input (redis_connection_t *self, bytes_t bytes);
 //  Resets whether it is a cluster client: the port decides until it sends a command that shows it.
 void
 redis_connection_forget_cluster (redis_connection_t *self);
+//  True if the client routes its commands by slot, and expects MOVED and CROSSSLOT. A standalone node sends
+//  neither, because some libraries use CLUSTER only to find out what they have reached.
+bool
+redis_connection_is_cluster_client (const redis_connection_t *self);
 //  The only place that changes the state. One that is closing can only go on to a later state.
 void
 redis_connection_set_state (redis_connection_t *self, redis_connection_state_t state);

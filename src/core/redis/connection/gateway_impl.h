@@ -60,10 +60,9 @@ struct gateway {
     uint32_t batch_seed;                     // For the random numbers of scripts
 
     //  Reasons why a write may be refused or delayed (command_order.c)
-    uint64_t disk_fault_until; // Until then, writes are expected to fail with MISCONF
     bool is_evicting;          // Large writes may have to wait (storage/limits/storage_limits.h)
     bool has_evicting_maps;    // Some map has its own eviction policy
-    bool lacks_replicas;       // Some partition has too few replicas for the writes of some map
+    bool has_faults;           // Some partition has a suspected replica, or too few for some map
     order_extent_t extents[ORDER_EXTENTS];
 
     //  INFO and CONFIG

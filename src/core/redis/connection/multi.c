@@ -99,16 +99,8 @@ multi_queue (multi_t *self, const command_t *command, const bytes_t *args, uint3
 //  ------------------------------------------------------------------------------------------------
 //  The order of commands
 //
-//  Within a step, the commands with keys take effect together, and the other commands between them run
+//  The commands with keys take effect together, in one *atomic step*, and the other commands between them run
 //  afterwards. That is equivalent to the order of the queue unless one of those affects or observes keys.
-
-queued_t *
-multi_end_of_step (queued_t *first)
-{
-    while (first && (multi_has_keys (first->command) || !(first->command->flags & COMMAND_WRITE)))
-        first = first->next;
-    return first;
-}
 
 static unsigned
 s_command_obstacles (const queued_t *queued, const multi_t *multi)
@@ -126,7 +118,7 @@ s_command_obstacles (const queued_t *queued, const multi_t *multi)
     return s_take_all (&slot, queued->args, &keys) ? 0 : OBSTACLE_COMPUTES;
 }
 
-//  The commands of a step that are affected by its atomic part.
+//  The commands that are affected by the atomic step.
 typedef struct {
     queued_t *first;            // From here on, commands without keys are postponed
     const queued_t *last_write; // NULL: none
@@ -142,12 +134,12 @@ s_is_ordered_message (const queued_t *queued, const multi_t *multi)
 
 //  With watched keys, no command may run before they have been checked.
 static s_step_t
-s_survey (queued_t *first, const queued_t *end, bool watches, const multi_t *multi)
+s_survey (const multi_t *multi)
 {
-    s_step_t step = { .first = watches ? first : NULL };
+    s_step_t step = { .first = multi->watched_count ? multi->first : NULL };
     unsigned obstacles = 0;
     bool listed = false;
-    for (queued_t *queued = first; queued != end; queued = queued->next) {
+    for (queued_t *queued = multi->first; queued; queued = queued->next) {
         listed = listed || (step.first && queued->command->flags & COMMAND_LISTS_KEYS);
         if (s_is_ordered_message (queued, multi)) {
             step.first = step.first ? step.first : queued;
@@ -185,28 +177,41 @@ s_order_fault (const s_step_t *step, const queued_t *queued, bool before_write)
     return NULL;
 }
 
+//  A flush takes no locks, so it cannot be part of the atomic step. Returns one that would have to be, or NULL.
+static const command_t *
+s_find_misplaced_flush (const multi_t *self)
+{
+    const command_t *flush = NULL;
+    bool uses_keys = self->watched_count > 0;
+    for (const queued_t *queued = self->first; queued; queued = queued->next)
+        if (multi_has_keys (queued->command) || queued->command->rights == RIGHT_READ)
+            uses_keys = true;
+        else if (queued->command->flags & COMMAND_WRITE)
+            flush = queued->command;
+    return uses_keys ? flush : NULL;
+}
+
 const char *
 multi_plan (multi_t *self, const command_t **culprit_p)
 {
-    for (queued_t *first = self->first, *end; first; first = end ? end->next : NULL) {
-        end = multi_end_of_step (first);
-        s_step_t step = s_survey (first, end, first == self->first && self->watched_count, self);
-        bool before_write = step.last_write != NULL;
-        for (queued_t *queued = step.first; step.last && queued != step.last->next; queued = queued->next) {
-            const command_t *command = queued->command;
-            const char *fault = s_order_fault (&step, queued, before_write);
-            *culprit_p = command;
-            if (fault)
-                return fault;
-            queued->sandboxed = step.sandboxed
-                                && (multi_has_keys (command) || command->flags & COMMAND_LISTS_KEYS
-                                    || command->group == COMMAND_GROUP_SCRIPTING);
-            before_write = before_write && queued != step.last_write;
-        }
-        bool has_keys = step.last || (first == self->first && self->watched_count);
-        for (queued_t *queued = step.first; has_keys && queued != end; queued = queued->next)
-            queued->sandboxed = queued->sandboxed || s_is_ordered_message (queued, self);
+    if ((*culprit_p = s_find_misplaced_flush (self)))
+        return "cannot be atomic together with commands on keys; send it before MULTI or after EXEC";
+    s_step_t step = s_survey (self);
+    bool before_write = step.last_write != NULL;
+    for (queued_t *queued = step.first; step.last && queued != step.last->next; queued = queued->next) {
+        const command_t *command = queued->command;
+        const char *fault = s_order_fault (&step, queued, before_write);
+        *culprit_p = command;
+        if (fault)
+            return fault;
+        queued->sandboxed = step.sandboxed
+                            && (multi_has_keys (command) || command->flags & COMMAND_LISTS_KEYS
+                                || command->group == COMMAND_GROUP_SCRIPTING);
+        before_write = before_write && queued != step.last_write;
     }
+    bool has_keys = step.last || self->watched_count;
+    for (queued_t *queued = step.first; has_keys && queued; queued = queued->next)
+        queued->sandboxed = queued->sandboxed || s_is_ordered_message (queued, self);
     return NULL;
 }
 

@@ -77,10 +77,6 @@ multi_unwatch_unknown (multi_t *self);
 void
 multi_unwatch (multi_t *self);
 
-//  FLUSHDB and FLUSHALL cannot be part of an atomic step, so they divide a transaction into steps. Returns
-//  the flush that ends the step which begins at `first`, or NULL.
-queued_t *
-multi_end_of_step (queued_t *first);
 //  Decides which commands run in the sandbox. Returns NULL, or the reason why the commands cannot take
 //  effect in their order, with the offending command in *culprit_p.
 const char *

@@ -105,8 +105,7 @@ redis_connection_select (redis_connection_t *self, uint32_t database)
 void
 redis_connection_count (redis_connection_t *self)
 {
-    uint64_t bytes = self->input.room + self->output.room + self->pushes.room + self->multi.bytes
-                     + self->order.held_bytes;
+    uint64_t bytes = self->input.room + self->output.room + self->pushes.room + self->multi.bytes;
     self->gateway->context.stats.buffered += bytes - self->counted;
     self->counted = bytes;
     const gateway_port_t *port = &self->gateway->context.port;
@@ -253,6 +252,14 @@ redis_connection_finish (redis_connection_t *self)
     redis_connection_resume (self);
 }
 
+bool
+redis_connection_is_cluster_client (const redis_connection_t *self)
+{
+    gateway_redirect_t redirect = gateway_config (self->gateway)->redirect;
+    return (redirect == REDIRECT_ALWAYS || (redirect != REDIRECT_NEVER && self->clustered))
+           && !gateway_is_standalone (self->gateway);
+}
+
 //  True: too many pending requests to the grid to start another; connections resume later.
 static bool
 s_is_gateway_full (gateway_t *self)
@@ -269,7 +276,7 @@ redis_connection_is_full (const redis_connection_t *self)
 {
     uint64_t waiting = self->output.size - self->written;
     return (int32_t) self->requests >= self->requests_max || waiting > GATEWAY_OUTPUT_PAUSE || self->again
-           || (self->requests - self->order.short_replies) * self->expected > GATEWAY_OUTPUT_PAUSE
+           || self->requests * self->expected > GATEWAY_OUTPUT_PAUSE
            || s_is_gateway_full (self->gateway);
 }
 
@@ -290,7 +297,7 @@ void
 redis_connection_resume (redis_connection_t *self)
 {
     gateway_t *gateway = self->gateway;
-    if (self->is_resuming || (self->state >= CONNECTION_CLOSING && !self->order.held))
+    if (self->is_resuming || self->state >= CONNECTION_CLOSING)
         return;
     self->is_resuming = true;
     LIST_INSERT_HEAD (&gateway->resuming, self, resuming);

@@ -919,7 +919,7 @@ request_read_snapshot (redis_request_t *request, const bytes_t *keys, uint32_t c
     gateway_found_t passes[2][GATEWAY_READS_MAX];
     bytes_t map = request_map (request);
     if (!gateway->context.port.read || count > GATEWAY_READS_MAX || request->connection->peeks
-        || order_unreadable_actors (gateway))
+        || request->connection->first != request || order_unreadable_actors (gateway))
         return false;
     for (uint32_t at = 0; gateway->context.users && at < count; at++)
         if (acl_check_record (request->connection->user,

@@ -71,7 +71,7 @@ request_exceeds_value_max (const redis_request_t *request);
 void
 request_fail_arity (redis_request_t *request); // ERR wrong number of arguments for 'get' command
 #define REDIS_CLUSTERDOWN "CLUSTERDOWN Hash slot not served"
-//  Fails with CLUSTERDOWN, NOREPLICAS or MISCONF, which also stops the commands that would announce its data.
+//  Fails with CLUSTERDOWN, NOREPLICAS or MISCONF, which also stops the later commands that may add data.
 //  Returns false.
 bool
 request_fail_unavailable (redis_request_t *request, const char *error);
@@ -220,6 +220,10 @@ request_with_cause (options_t options, unsigned cause)
 //  True if a command that normally sends a record for each key must use all its keys in one step.
 bool
 request_is_atomic (const redis_request_t *request);
+//  True if no later command of the connection has started, so that further records keep their place in the
+//  order. Later commands then wait for this one.
+bool
+request_may_send_more (redis_request_t *request);
 //  True while the member has no quorum (isolation.h).
 bool
 request_is_isolated (const redis_request_t *request);

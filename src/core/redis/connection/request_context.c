@@ -48,6 +48,15 @@ request_is_atomic (const redis_request_t *request)
 }
 
 bool
+request_may_send_more (redis_request_t *request)
+{
+    if (request->next)
+        return false;
+    order_make_barrier (request);
+    return true;
+}
+
+bool
 request_is_isolated (const redis_request_t *request)
 {
     return request->gateway->context.isolated;

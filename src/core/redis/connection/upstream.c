@@ -403,7 +403,7 @@ s_add (upstream_t *self, s_queue_t *queue, redis_request_t *request, const grid_
     s_slot_t *it = &self->slots[slot];
     uint64_t connection = (request->connection ? request->connection->id : request->lane) & INT32_MAX;
     uint64_t id = WIRE_ID_GATEWAY | connection << 32 | (uint64_t) (it->generation & 0x3ff) << S_SLOT_BITS
-                  | slot | (request->order.is_total ? WIRE_ID_IN_ORDER : 0);
+                  | slot | (request->order.scope != ORDER_PER_KEY ? WIRE_ID_IN_ORDER : 0);
     if (body) {
         size_t before = body->bytes.size;
         wire_request (&body->bytes, id, record->op, record->map, record->has_key ? &record->key : NULL,
@@ -444,7 +444,7 @@ s_needs_waves (const upstream_t *self, const redis_request_t *request, const gri
     if (self->config->routers < 2 || !request->connection || !record->has_key || record->op == OP_PUBLISH)
         return false;
     const wave_queue_t *waves = request->connection->waves;
-    return (request->order.is_total && gateway_is_standalone (request->gateway))
+    return (request->order.scope == ORDER_TOTAL && gateway_is_standalone (request->gateway))
            || (waves && waves->end < waves->count);
 }
 

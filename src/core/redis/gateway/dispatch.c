@@ -335,18 +335,6 @@ s_cancel (redis_request_t *request, const order_place_t *place)
     request_fail (request, order_cancellation_error (request->connection, place));
 }
 
-static void
-s_resume_held (redis_request_t *request)
-{
-    request_begin (request);
-    if (request->order.is_cancelled) {
-        command_stats_reject (request->gateway, request->command);
-        s_cancel (request, &request->order);
-    } else
-        command_stats_execute (request);
-    request_release (request);
-}
-
 //  The command may be waiting only for queued reads, which can be answered right now.
 static order_verdict_t
 s_decide (redis_connection_t *self, const command_t *command, const bytes_t *args, uint32_t count,
@@ -399,12 +387,9 @@ s_execute (redis_connection_t *self, const bytes_t *args, uint32_t count)
             tracker_begin (request, queues);
         if (queues)
             s_queue (request);
-        else if (verdict == ORDER_START && !request_is_done (request)) {
+        else if (!request_is_done (request)) {
             order_start (request, &place);
             command_stats_execute (request);
-        } else if (!request_is_done (request) && request_keep (request)) {
-            order_hold (request, &place);
-            return CONNECTION_RUNNING;
         }
     }
     request_release (request);
@@ -503,8 +488,6 @@ void
 redis_connection_run (redis_connection_t *self)
 {
     self->order.cached_count = 0;
-    if (self->order.held)
-        order_release (self, s_resume_held);
     if (self->state == CONNECTION_PAUSED)
         return;
     redis_connection_set_state (self, CONNECTION_RUNNING);
@@ -519,8 +502,6 @@ redis_connection_run (redis_connection_t *self)
         if (!redis_connection_is_full (self))
             redis_connection_resume (self);
     }
-    if (self->order.held && self->order.has_changed)
-        redis_connection_resume (self);
     redis_connection_set_state (self, next);
     if (ends)
         redis_connection_close (self, CONNECTION_CLOSING);

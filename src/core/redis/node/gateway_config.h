@@ -44,7 +44,7 @@ typedef struct {
     uint32_t window_records; // In flight to the grid; further ones are queued here
     uint64_t window_bytes;
     uint64_t deadline;          // Timeout of a record in milliseconds: 5,000
-    bool strict_order;          // gateway.order is strict
+    bool orders_per_key;        // gateway.order is per-key
     uint64_t pop_lease;         // Of blocking pops, in milliseconds; 0: they have none
     uint64_t subscriptions_max; // Of one connection
     uint64_t names_max;         // Bytes of the names of all subscribed channels and patterns

@@ -42,7 +42,8 @@ enum {
     COMMAND_TOPOLOGY = 1u << 26,       // Cluster clients route their requests by its reply
     COMMAND_ALL_DATABASES = 1u << 27,  // Requires write permission for every database
     COMMAND_CHAINS = 1u << 28,         // Despite ALONE, it is prepared while earlier scripts are running
-    COMMAND_MOVES = 1u << 29,          // Adds to its second key, although it lacks DENYOOM
+    COMMAND_ADDS = 1u << 29,           // Moves data or acknowledges a job, although it lacks DENYOOM
+    COMMAND_TRIMS = 1u << 30,          // Keeps a list, sorted set or stream from growing
 };
 
 //  ACL categories, for commands whose flags and group do not already imply them.
@@ -94,20 +95,6 @@ typedef enum {
     COMMAND_ID_WATCH
 } command_id_t;
 
-//  What a command waits for in a pipeline that spans partitions (connection/command_order.h).
-typedef enum {
-    ORDER_NONE,    // It uses no data. In the table of commands, the kind follows from the flags and rights
-    ORDER_PLAIN,   // Waits for claims
-    ORDER_CLAIM,   // May take a lock, and waits for nothing
-    ORDER_SIGNAL,  // May announce that data is ready, and waits for all other kinds
-    ORDER_DELETE,  // Deletes keys, and waits for everything but the deletes directly before it
-    ORDER_REMOVE,  // The same for elements
-    ORDER_ACK,     // Waits for everything
-    ORDER_MESSAGE, // Waits for all other kinds
-    ORDER_BARRIER, // Waits for everything, and everything waits for it
-    ORDER_KINDS
-} order_kind_t;
-
 typedef enum {
     COMMAND_SUPPORTED, // Behaves as in Redis 7
     COMMAND_DIFFERENT, // The note says how it differs
@@ -129,7 +116,6 @@ typedef struct command {
     size_t size;      // Length of the name
     //  Optional fields
     command_id_t id;
-    order_kind_t order;
     bool is_for_sentinels;        // gateway.sentinel_anonymous allows it before AUTH
     bool describes_sentinel;      // The same, but only on the Sentinel port of sentinel mode
     uint8_t categories;           // COMMAND_CATEGORY_… bits
@@ -154,8 +140,7 @@ command_sees_ttl (const command_t *command, uint32_t count)
 static inline bool
 command_may_add (const command_t *command)
 {
-    return command->flags & (COMMAND_DENYOOM | COMMAND_MOVES) || command->order == ORDER_MESSAGE
-           || command->order == ORDER_ACK;
+    return command->flags & (COMMAND_DENYOOM | COMMAND_ADDS) || command->rights == RIGHT_PUBLISH;
 }
 
 //  False: a container, or absent.

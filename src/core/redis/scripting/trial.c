@@ -7,7 +7,7 @@
 #include "redis/connection/connection_impl.h"
 
 void
-trial_run (redis_request_t *exec, queued_t *first, const queued_t *end, transaction_outcome_fn *then)
+trial_run (redis_request_t *exec, queued_t *first, transaction_outcome_fn *then)
 {
     multi_t *multi = &request_connection (exec)->multi;
     uint32_t database = request_database (exec);
@@ -15,7 +15,7 @@ trial_run (redis_request_t *exec, queued_t *first, const queued_t *end, transact
     if (!evaluation)
         return;
     multi->evaluation = evaluation;
-    for (queued_t *queued = first; queued != end; queued = queued->next) {
+    for (queued_t *queued = first; queued; queued = queued->next) {
         if (multi_selects (queued, request_config (exec)->databases, &database))
             evaluation_select (evaluation, database);
         if (!queued->sandboxed)

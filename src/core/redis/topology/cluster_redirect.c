@@ -181,14 +181,6 @@ s_slot (const redis_request_t *request, bool *cross)
     return slot;
 }
 
-bool
-cluster_is_aware (const redis_connection_t *connection)
-{
-    gateway_redirect_t redirect = gateway_config (connection->gateway)->redirect;
-    return (redirect == REDIRECT_ALWAYS || (redirect != REDIRECT_NEVER && connection->clustered))
-           && !gateway_is_standalone (connection->gateway);
-}
-
 void
 cluster_note_probe (gateway_t *gateway)
 {
@@ -201,7 +193,7 @@ cluster_note_probe (gateway_t *gateway)
 bool
 cluster_spans (const redis_request_t *request)
 {
-    return !cluster_is_aware (request->connection);
+    return !redis_connection_is_cluster_client (request->connection);
 }
 
 bool
@@ -244,7 +236,7 @@ cluster_check (redis_request_t *request)
     const gateway_t *gateway = request_gateway (request);
     const gateway_config_t *config = gateway_config (gateway);
     const redis_connection_t *connection = request_connection (request);
-    if (!cluster_is_aware (request->connection) || request_in_multi (request))
+    if (!redis_connection_is_cluster_client (request->connection) || request_in_multi (request))
         return true;
     bool cross;
     uint32_t slot = s_slot (request, &cross);

@@ -31,11 +31,6 @@ cluster_place_t
 bool
     cluster_check (redis_request_t *request);
 
-//  True if the client routes its commands by slot, and expects MOVED and CROSSSLOT. A standalone node
-//  sends neither, because some libraries use CLUSTER only to find out what they have reached.
-bool
-    cluster_is_aware (const redis_connection_t *connection);
-
 //  Called when a client asks about the cluster. A standalone node then suggests single mode, once.
 void
 cluster_note_probe (gateway_t *gateway);
