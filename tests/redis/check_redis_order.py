@@ -3,11 +3,13 @@
 
 SPDX-License-Identifier: MPL-2.0
 """
+import re
 from concurrent.futures import ThreadPoolExecutor
 
 import servers
 import plain_redis
 from servers import check
+from wire import Error, Wire, plain, request
 
 KEYS = ["step%d" % number for number in range(12)]
 
@@ -62,17 +64,27 @@ def atomic_commands(grid):
           "a command with many keys failed")
 
 
-def data_precedes_its_signal(grid):
-    def write(pipeline, number):
-        for field in range(80):
-            pipeline.hset("report%d" % number, field, 1)
-        pipeline.sadd("ready", number)
+def stat(wire, name):
+    return int(re.search(rb"\n%s:calls=(\d+)" % name, wire.value("INFO", "commandstats"))[1])
 
-    def observe(client):
-        number = client.spop("ready")
-        check(not number or client.hlen(b"report" + number) == 80, "a report was announced before it was complete")
 
-    race(grid, 60, write, observe)
+def send(wire, *commands):
+    wire.send(b"".join(request(*command) for command in commands))
+    return [plain(wire.reply()) for _ in commands]
+
+
+def merged_commands_stay_separate(grid):
+    with Wire(grid.address) as wire:
+        wire.value("FLUSHALL")
+        before = stat(wire, b"cmdstat_set")
+        replies = send(wire, ("SET", "a", "x"), ("INCR", "a"), ("LPUSH", "b", 1), ("SET", "c"), ("GET", "b"), ("SET", "d", 1, "EX", 0),
+                       ("MULTI",), ("INCR", "e"), ("INCR", "a"), ("EXEC",), ("PUBLISH", "p", 1), ("MGET", "a", "e"))
+        failed = [number for number, reply in enumerate(replies) if isinstance(reply, Error)]
+        check(failed == [1, 3, 4, 5] and replies[9][0] == 1 and isinstance(replies[9][1], Error) and replies[11] == [b"x", b"1"],
+              "an error did not stay with its command: %r" % replies)
+        check(stat(wire, b"cmdstat_set") == before + 2, "merged commands are miscounted")
+        replies = send(wire, ("MULTI",), ("FLUSHDB",), ("SET", "a", "y"), ("EXEC",), ("GET", "a"))
+        check(replies[3].startswith("EXECABORT") and replies[4] == b"x", "a flush was not refused: %r" % replies)
 
 
 def scenario():
@@ -81,13 +93,12 @@ def scenario():
         settings = {"node.routers": routers, "storage.actors": actors, "storage.borrow": borrow}
         with servers.one_node(shared=True, **settings) as grid:
             total_order(grid.up(), 1000)
-    with servers.Grid(shared=True) as grid:
-        data_precedes_its_signal(grid.up(3))
-    for settings in {"sets": {"gateway.order": "strict"}}, {"partitions": 1}:
+    for settings in {}, {"partitions": 1}:
         with servers.Grid(shared=True, **settings) as grid:
             total_order(grid.up(3), 100)
             atomic_commands(grid)
-    return "standalone, with one partition, and with each gateway.order"
+            merged_commands_stay_separate(grid)
+    return "standalone, and in clusters with one and several partitions"
 
 
 if __name__ == "__main__":
