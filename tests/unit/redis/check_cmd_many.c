@@ -170,12 +170,26 @@ TEST (a_connection_may_end_while_it_waits)
     s_rig.local = false;
     redis_rig_warm (&s_rig, 1);
     s_rig.refuse = 1;
-    redis_rig_send (&s_rig, 1, bytes_str ("MSET a 1 b 2\r\nMGET a b\r\nDEL a\r\n"));
+    redis_rig_send (&s_rig, 1, bytes_str ("MSET a 1 b 2\r\n"));
     redis_connection_destroy (&s_rig.talks[1]);
     for (unsigned turn = 0; turn < 5; turn++)
         redis_rig_pass (&s_rig, 10);
-    redis_rig_words (&s_rig, "MGET a b", "*2\r\n$-1\r\n$1\r\n2");
+    redis_rig_words (&s_rig, "MGET a b", "*2\r\n$1\r\n1\r\n$1\r\n2");
     ck_assert_uint_eq (gateway_stats (s_rig.gateway)->connections, REDIS_RIG_TALKS - 1);
+}
+
+TEST (only_a_deletion_may_exceed_the_limits_of_a_transaction)
+{
+    gateway_config_t config = redis_rig_config ();
+    config.value_max = 24;
+    redis_rig_close (&s_rig);
+    redis_rig_open (&s_rig, &config);
+    redis_rig_words (&s_rig, "SET a 0", "+OK");
+    redis_rig_words (&s_rig, "MSET a 1 b 2 c 3",
+                     "-ERR a command on several keys is limited to 200,000 keys and to limits.value_max bytes; "
+                     "split it up");
+    redis_rig_words (&s_rig, "GET a", "$1\r\n0");
+    redis_rig_words (&s_rig, "DEL a b c", ":1");
 }
 
 TEST (all_are_stored_or_none)

@@ -149,7 +149,6 @@ TEST (commands_without_keys_have_their_turn)
     static const redis_line_t lines[] = {
         { "SET old 1", "+OK" },
         { "MULTI", "+OK" },
-        { "FLUSHDB", "+QUEUED" },
         { "DBSIZE", "+QUEUED" },
         { "SET {t}a 1", "+QUEUED" },
         { "PING", "+QUEUED" },
@@ -157,11 +156,11 @@ TEST (commands_without_keys_have_their_turn)
         { "DBSIZE", "+QUEUED" },
         { "CLIENT SETNAME me", "+QUEUED" },
         { "CLIENT GETNAME", "+QUEUED" },
-        { "EXEC", "*8\r\n+OK\r\n:0\r\n+OK\r\n+PONG\r\n+OK\r\n:2\r\n+OK\r\n$2\r\nme" },
+        { "EXEC", "*7\r\n:1\r\n+OK\r\n+PONG\r\n+OK\r\n:3\r\n+OK\r\n$2\r\nme" },
         { "MULTI", "+OK" },
         { "PING", "+QUEUED" },
         { "DBSIZE", "+QUEUED" },
-        { "EXEC", "*2\r\n+PONG\r\n:2" },
+        { "EXEC", "*2\r\n+PONG\r\n:3" },
     };
     REDIS_PLAY (&s_rig, lines);
 }
@@ -171,8 +170,7 @@ TEST (commands_without_keys_wait_for_what_is_watched)
 {
     redis_rig_words (&s_rig, "SET a 1", "+OK");
     redis_rig_words (&s_rig, "WATCH a", "+OK");
-    redis_rig_says (&s_rig, "MULTI\r\nFLUSHDB\r\nSELECT 1\r\nSET a 3\r\n",
-                    "+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n");
+    redis_rig_says (&s_rig, "MULTI\r\nSELECT 1\r\nSET a 3\r\n", "+OK\r\n+QUEUED\r\n+QUEUED\r\n");
     s_other ("SET a 2");
     redis_rig_words (&s_rig, "EXEC", "*-1");
     redis_rig_words (&s_rig, "GET a", "$1\r\n2");
@@ -520,17 +518,30 @@ TEST (as_much_is_queued_as_there_may_be)
     ck_assert_uint_eq (gateway_stats (s_rig.gateway)->transactions_refused, 2);
 }
 
-TEST (a_flush_takes_effect_in_its_place)
+static const char *const s_flushes[][2] = {
+    { "MULTI\r\nFLUSHDB\r\nSET a 2\r\n", "+OK\r\n+QUEUED\r\n+QUEUED\r\n" },
+    { "MULTI\r\nGET a\r\nFLUSHDB\r\n", "+OK\r\n+QUEUED\r\n+QUEUED\r\n" },
+    { "MULTI\r\nDBSIZE\r\nFLUSHDB\r\n", "+OK\r\n+QUEUED\r\n+QUEUED\r\n" },
+    { "WATCH a\r\nMULTI\r\nFLUSHDB\r\n", "+OK\r\n+OK\r\n+QUEUED\r\n" },
+};
+
+TEST_LOOP (a_flush_is_refused_together_with_commands_on_keys, 0, sizeof s_flushes / sizeof s_flushes[0])
 {
-    redis_rig_says (
-        &s_rig,
-        "MULTI\r\nSET a 1\r\nFLUSHDB\r\nSET b 2\r\nHSET h f 1\r\nFLUSHALL\r\nHSET h g 1\r\nSET c 3\r\n",
-        "+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n");
-    redis_rig_words (&s_rig, "EXEC", "*7\r\n+OK\r\n+OK\r\n+OK\r\n:1\r\n+OK\r\n:1\r\n+OK");
-    redis_rig_words (&s_rig, "MGET a b c", "*3\r\n$-1\r\n$-1\r\n$1\r\n3");
-    redis_rig_words (&s_rig, "HEXISTS h f", ":0");
-    redis_rig_says (&s_rig, "WATCH c\r\nMULTI\r\nFLUSHDB\r\nINCR c\r\nEXEC\r\nDBSIZE\r\n",
-                    "+OK\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n:1\r\n:1\r\n");
+    redis_rig_words (&s_rig, "SET a 1", "+OK");
+    redis_rig_says (&s_rig, s_flushes[_i][0], s_flushes[_i][1]);
+    redis_rig_words (&s_rig, "EXEC",
+                     "-EXECABORT Transaction discarded because of: FLUSHDB cannot be atomic together with "
+                     "commands on keys; send it before MULTI or after EXEC");
+    redis_rig_words (&s_rig, "GET a", "$1\r\n1");
+}
+
+TEST (a_transaction_may_have_only_flushes)
+{
+    redis_rig_words (&s_rig, "SET a 1", "+OK");
+    redis_rig_says (&s_rig, "MULTI\r\nSELECT 1\r\nFLUSHDB\r\nSELECT 0\r\nFLUSHDB\r\n",
+                    "+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n");
+    redis_rig_words (&s_rig, "EXEC", "*4\r\n+OK\r\n+OK\r\n+OK\r\n+OK");
+    redis_rig_words (&s_rig, "DBSIZE", ":0");
 }
 
 TEST (listings_see_the_earlier_commands_only)

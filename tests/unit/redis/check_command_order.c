@@ -62,6 +62,7 @@ s_set_up (void)
     gateway_config_t config = redis_rig_config ();
     config.interpreter = &interpreter;
     config.script_bytes = 1U << 20;
+    config.node = 1;
     redis_rig_open (&s_rig, &config);
     redis_rig_warm (&s_rig, 0);
     redis_rig_set_view (&s_rig, 1, 3);
@@ -275,7 +276,7 @@ static const struct {
     unsigned errors;
 } s_refused_pipelines[] = {
     { "SET a 1;LPUSH q a;SET b 1;XACK s g 1;PUBLISH p a;", "a|", 5 },
-    { "SET a 1;LPUSH q a;LLEN q;DEL l;HDEL h f;", "a|q|l|h|", 2 },
+    { "SET a 1;LPUSH q a;LLEN q;DEL l;HDEL h f;", "a|qlh|", 2 },
     { "SET a 1;SELECT 0;SADD s a;GET b;SET c 1;SPUBLISH p a;DEL l;", "a|b|l|", 4 },
     { "SET a 1;RENAME a b;LMOVE q r LEFT LEFT;SMOVE s t a;SUNIONSTORE s t;", "a|", 5 },
     { "SET a 1;MULTI;GET b;SET c 1;EXEC;GET d;", "a|d|", 2 },

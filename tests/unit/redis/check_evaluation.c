@@ -474,8 +474,8 @@ TEST_LOOP (the_second_attempt_leaves_a_claimed_key_to_its_claimant, 0, 3)
     for (unsigned step = 0; step < 190; step++)
         redis_rig_pass (&s_rig, 10);
     ck_assert_str_eq (s_said (0), "");
-    redis_rig_send (&s_rig, 1, bytes_str ("MGET n a b\r\n")); // It holds no locks meanwhile
-    ck_assert_str_eq (s_said (1), "*3\r\n$1\r\n1\r\n$-1\r\n$-1\r\n");
+    redis_rig_send (&s_rig, 1, bytes_str ("GET n\r\nGET a\r\nGET b\r\n")); // It holds no locks meanwhile
+    ck_assert_str_eq (s_said (1), "$1\r\n1\r\n$-1\r\n$-1\r\n");
     for (unsigned step = 0; step < 30; step++)
         redis_rig_pass (&s_rig, 10);
     ck_assert_str_eq (s_said (0), ":2\r\n");

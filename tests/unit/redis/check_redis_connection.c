@@ -480,6 +480,7 @@ TEST (in_a_cluster_transactions_overtake_a_full_window)
 {
     gateway_config_t config = redis_rig_config ();
     config.window_records = 2;
+    config.orders_per_key = true;
     for (uint32_t members = 1; members <= 2; members++) {
         redis_rig_close (&s_rig);
         redis_rig_open (&s_rig, &config);

@@ -13,7 +13,7 @@ s_arrival (route_t first, unsigned obstacles)
 {
     if (S_HAS (NOT_SERVING) || S_HAS (NO_RUN) || S_HAS (WOULD_OVERTAKE) || S_HAS (CONNECTION_STATE))
         return ROUTE_QUEUE;
-    if (first == ROUTE_MERGED && !S_HAS (NOTHING_TO_MERGE) && !S_HAS (CLUSTER_CLIENT) && !S_HAS (MEMORY_FULL))
+    if (first == ROUTE_MERGED && !S_HAS (NOTHING_TO_MERGE) && !S_HAS (CLUSTER_CLIENT))
         return ROUTE_MERGED;
     if (first != ROUTE_QUEUE && !S_HAS (NO_KEYS) && !S_HAS (CHEAPER_ALONE) && !S_HAS (REDIRECTED))
         return ROUTE_BATCH;
