@@ -10,6 +10,7 @@ enum {
     FEATURE_KEYSPACE_CLASSES = 8, // The map setting `classes`, and the message APPLIED
     FEATURE_SOLE_MASTER = 8, // All members name one master to Redis Cluster clients that share a port
     FEATURE_LEASE_EXPORT = 8, // SCAN and JOBS report leased elements for exports
+    FEATURE_ATOMIC_COMMANDS = 8, // An MGET is answered below min_sync, and an MSET needs no replies
     FEATURE_QUEUE_EXPIRY = 8, // Leases and schedules expire with their queue
     FEATURE_QUEUE_MOVES = 8, // A gateway moves leased jobs, and marks writes that keep a queue's jobs
     FEATURE_REPLICA_FLOOR = 8, // The view fields `floor` and `floor_wanted`

@@ -4,6 +4,7 @@
 
 #include <zgrid_error.h>
 
+#include "protocol/feature.h"
 #include "protocol/slot.h"
 #include "redis/topology/cluster_redirect.h"
 #include "commands.h"
@@ -32,18 +33,23 @@ s_send_separately (redis_request_t *request, const s_keys_t *keys, bytes_t map)
 {
     for (uint32_t at = 0; at < keys->count && !request_is_done (request); at++) {
         grid_request_t record = s_record (request, keys, map, at);
-        if (keys->op == OP_GET ? !request_read (request, record.key, keys->then, at)
-                               : !request_send (request, &record, keys->then, at))
+        if (keys->op == OP_GET && !request_is_atomic (request)
+                ? !request_read (request, record.key, keys->then, at)
+                : !request_send (request, &record, keys->then, at))
             return;
     }
 }
 
-//  True if the transaction was refused for lack of something that single deletions do not need.
+//  True if the command goes key by key after this refusal of its transaction. Single deletions need no memory or
+//  disk space. Primaries at the previous format level refuse even a transaction that only reads below min_sync.
 static bool
-s_lacks_room (const reply_t *reply)
+s_falls_back (const redis_request_t *request, op_t op, const reply_t *reply)
 {
-    return reply->status == ZGRID_TOOBIG || reply->status == ZGRID_NOMEM
-           || (reply->status == ZGRID_UNAVAILABLE && refusal_of (reply) == REFUSAL_DISK);
+    refusal_t reason = reply->status == ZGRID_UNAVAILABLE ? refusal_of (reply) : REFUSAL_NONE;
+    if (op == OP_DEL)
+        return reply->status == ZGRID_TOOBIG || reply->status == ZGRID_NOMEM || reason == REFUSAL_DISK;
+    return op != OP_PUT && reason == REFUSAL_MIN_SYNC && request_view (request)
+           && request_view (request)->level < FEATURE_ATOMIC_COMMANDS;
 }
 
 static void
@@ -54,7 +60,7 @@ s_executed (redis_request_t *request, const reply_t *reply, uint64_t mark)
     mp_reader_t reader;
     (void) mark;
     buf_reset (request_scratch (request));
-    if (keys.op == OP_DEL && s_lacks_room (reply) && request_may_send_more (request))
+    if (s_falls_back (request, keys.op, reply) && request_may_send_more (request))
         s_send_separately (request, request_state (request, 0), request_map (request));
     else if (!exec_value_open (reply, keys.count, &reader))
         request_fail_status (request, reply->status == ZGRID_OK ? &one : reply);
@@ -83,7 +89,7 @@ s_send (redis_request_t *request, const s_keys_t *keys, bytes_t map)
         exec_value_record (&value, &record);
     }
     if (keys->count <= EXEC_RECORDS_LARGE && value.records.size <= request_config (request)->value_max) {
-        if (keys->op != OP_DEL || request_keep (request))
+        if (keys->op == OP_PUT || request_keep (request))
             transaction_send (request, &value, s_executed, 0);
     } else if (keys->op == OP_DEL)
         s_send_separately (request, keys, map);

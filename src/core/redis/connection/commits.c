@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/timer_heap.h"
 #include "connection_impl.h"
+#include "protocol/feature.h"
 #include "redis/node/gateway_context.h"
 #include "request_impl.h"
 #include "route.h"
@@ -26,7 +27,8 @@ typedef struct caller {
     redis_request_t *request;
     redis_reply_fn *then;
     uint64_t mark;
-    buf_t reply; // If it was executed directly
+    buf_t reply;         // If it was executed directly
+    uint32_t brief_puts; // Its records, if the outcome will have no replies to them
 } caller_t;
 
 struct commits {
@@ -90,11 +92,27 @@ s_is_claimed (void *arg, const intent_name_t *name)
 //  ------------------------------------------------------------------------------------------------
 //  Transactions
 
+static reply_t
+s_replies_to_puts (caller_t *caller)
+{
+    buf_reset (&caller->reply);
+    wire_add_array (&caller->reply, caller->brief_puts);
+    for (uint32_t at = 1; at <= caller->brief_puts; at++)
+        wire_reply (&caller->reply, at, ZGRID_OK, value_nil (), 0, NULL);
+    return (reply_t) { .status = caller->reply.failed ? ZGRID_MAYBE : ZGRID_OK,
+                       .value = { .kind = VALUE_TREE, .bytes = buf_bytes (&caller->reply) } };
+}
+
 static void
 s_answer (void *arg, committer_caller_t waiting, const reply_t *outcome)
 {
     const commits_t *self = arg;
     caller_t *caller = waiting.pointer;
+    reply_t completed;
+    if (caller->brief_puts && outcome->status == ZGRID_OK) {
+        completed = s_replies_to_puts (caller);
+        outcome = &completed;
+    }
     self->reply (caller->request, caller->then, outcome, caller->mark | GATEWAY_MARK_WRITES);
     buf_clear (&caller->reply);
     mem_free (caller);
@@ -153,6 +171,11 @@ s_submit (commits_t *self, caller_t *caller, const exec_value_t *value)
     //  Joined writes share a version, by which a tracking client would mistake the others for its own.
     if (job.queues && !caller->request->connection->tracker && !gateway_is_full (caller->request->gateway))
         job.join_bytes = self->config->value_max / S_JOIN_MARGIN;
+    //  The primaries need not try records whose replies are known, as those of an MSET are.
+    job.request.brief = value->plain_puts == value->records_count && !value->conditions_count && !value->slices
+                        && job.queues && !caller->request->connection->tracker && self->view
+                        && self->view->level >= FEATURE_ATOMIC_COMMANDS;
+    caller->brief_puts = job.request.brief ? value->plain_puts : 0;
     buf_t joined = BUF_INIT;
     if (value->takeovers_count && !value->slices) {
         buf_add (&joined, value->records.data, value->records.size);

@@ -46,6 +46,8 @@ exec_value_record (exec_value_t *self, const grid_request_t *record)
                   record->has_key ? &record->key : NULL, &record->value, record->options);
     s_place (self, record->key);
     s_note_worker (self, record->op, record->key, record->value);
+    self->plain_puts += record->op == OP_PUT
+                        && !(record->options && record->options->given & ~(OPT_ex | OPT_px));
 }
 
 void

@@ -13,11 +13,12 @@ typedef struct {
     uint32_t partition; // Of the keys, plus 1; 0: no keys so far
     bool takes_job;     // See collection_takes_job
     bool has_oversize;  // The records may move a stored value that exceeds limits.value_max
-    bool is_whole;      // The records are the changes of a sandbox, so none may fail on its own
+    bool is_whole;      // No record may hit a limit on its own, as for the changes of a sandbox
     bool spread;        // They are in several partitions
     buf_t conditions, records;
     buf_t takeovers; // Records that remove reservations. They are the gateway's own, not the client's
     uint32_t conditions_count, records_count, takeovers_count;
+    uint32_t plain_puts; // The records whose reply can only be OK
     buf_t costs; // As in commit_request_t
     uint64_t total_cost, largest_record;
     size_t costed_size; // Of the records that have a cost

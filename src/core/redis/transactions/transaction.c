@@ -355,6 +355,8 @@ transaction_run (redis_request_t *request, transaction_sandbox_fn *sandbox)
     }
     self->connection = connection;
     self->value.partitions = gateway_config (connection->gateway)->partitions;
+    //  A merged command must not fail because of a limit on the whole commit. It would succeed alone.
+    self->value.is_whole = connection->batching.current != NULL;
     self->outer = request;
     self->sandbox = sandbox;
     self->at = connection->multi.first;
