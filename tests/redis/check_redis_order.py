@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import servers
 import plain_redis
-from servers import check
+from servers import check, wait
 from wire import Error, Wire, plain, request
 
 KEYS = ["step%d" % number for number in range(12)]
@@ -87,6 +87,48 @@ def merged_commands_stay_separate(grid):
         check(replies[3].startswith("EXECABORT") and replies[4] == b"x", "a flush was not refused: %r" % replies)
 
 
+def merged_reads_are_tracked(grid):
+    with Wire(grid.address) as reader, Wire(grid.address) as writer:
+        send(reader, ("HELLO", 3), ("CLIENT", "TRACKING", "ON"))
+        reader.send(b"".join(request("GET", key) for key in KEYS))
+        unanswered, cached = list(KEYS), set()
+
+        def receive():
+            kind, value = reader.reply()
+            if kind != b">":
+                cached.add(unanswered.pop(0).encode())
+            else:
+                cached.difference_update(plain(value[1]) or set(cached))
+
+        while unanswered:
+            receive()
+        writer.value("MSET", *(word for key in KEYS for word in (key, "new")))
+        while cached:  # A missing invalidation ends in a timeout.
+            receive()
+
+
+def default_ttls_apply_at_once(grid):
+    servers.run([servers.BUILD + "/zgrid", "-s", grid.living[0].endpoint, "map", "set", "default:1", "ttl", "1h"])
+    with Wire(grid.address) as wire:
+        wire.value("SELECT", 1)
+        wait("the default TTL", lambda: wire.value("SET", "probe", 1) and wire.value("TTL", "probe") > 0)
+        for extra in [], [("PUBLISH", "p", 1)], [("MULTI",), ("EXEC",)]:
+            replies = send(wire, *extra, *(command for key in KEYS for command in (("SET", key, 1), ("TTL", key))))
+            check(min(replies[len(extra) + 1::2]) > 0, "a command did not see the default TTL: %r" % replies)
+
+
+def a_lost_partition_fails_only_later_writes():
+    with servers.Grid(shared=True, copies=1) as grid, Wire(grid.up(3).address, 60) as wire:
+        keys = ["key%d" % number for number in range(40)]
+        grid.living[-1].kill()
+        wait("a partition is lost", lambda: any(isinstance(wire.value("GET", key), Error) for key in keys))
+        lost = [key for key in keys if isinstance(wire.value("GET", key), Error)]
+        first, second, third, *_ = (key for key in keys if key not in lost)
+        replies = send(wire, ("SET", first, 1), ("SET", second, 1), ("SET", lost[0], 1), ("SET", third, 1), ("GET", first))
+        check(replies[:2] == [b"OK", b"OK"] and replies[2].startswith("CLUSTERDOWN") and replies[3:] == [replies[2], b"1"],
+              "the replies around a lost partition are %r" % replies)
+
+
 def scenario():
     #  Four storage actors execute the writes as batches, and six as waves.
     for routers, actors, borrow in (3, 4, "true"), (3, 6, "true"), (3, 4, "false"), (1, 4, "false"):
@@ -98,6 +140,9 @@ def scenario():
             total_order(grid.up(3), 100)
             atomic_commands(grid)
             merged_commands_stay_separate(grid)
+            merged_reads_are_tracked(grid)
+            default_ttls_apply_at_once(grid)
+    a_lost_partition_fails_only_later_writes()
     return "standalone, and in clusters with one and several partitions"
 
 

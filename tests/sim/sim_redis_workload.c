@@ -98,11 +98,10 @@ s_create (builder_t *self)
         uint32_t keys;
         bool is_string;
     } commands[] = {
-        { "SET", "v", 1, true },     { "MSET", "v", 2, true },
-        { "SET", "v,NX", 1, true },  { "SETNX", "v", 1, true },
-        { "INCRBY", "1", 1, true },  { "HSET", "f,v", 1, false },
-        { "SADD", "v", 1, false },  { "ZADD", "1,v", 1, false },
-        { "LPUSH", "v", 1, false }, { "XADD", "*,f,v", 1, false },
+        { "SET", "v", 1, true },       { "MSET", "v", 2, true },    { "SET", "v,NX", 1, true },
+        { "SETNX", "v", 1, true },     { "INCRBY", "1", 1, true },  { "HSET", "f,v", 1, false },
+        { "SADD", "v", 1, false },     { "ZADD", "1,v", 1, false }, { "LPUSH", "v", 1, false },
+        { "XADD", "*,f,v", 1, false },
     };
     uint32_t which = chance_below (self->chance, sizeof commands / sizeof commands[0]);
     s_begin (self, commands[which].name, CALL_PLAIN);

@@ -687,7 +687,8 @@ s_may_add (const forward_record_t *record)
     value_t value;
     if (record->op != OP_UPDATE)
         return op_has_trait (record->op, TRAIT_STORES) || (record->op == OP_EXEC && record->write);
-    if (!mp_skip (&elements) || !mp_skip (&elements) || !mp_skip (&elements) || !wire_value (&elements, &value))
+    if (!mp_skip (&elements) || !mp_skip (&elements) || !mp_skip (&elements)
+        || !wire_value (&elements, &value))
         return false;
     const collection_command_t *command = collection_command_of (value);
     return command && (command->access & ACCESS_ADDS || command == &collection_commands[COLLECTION_XACK]);

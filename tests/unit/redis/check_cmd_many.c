@@ -185,9 +185,10 @@ TEST (only_a_deletion_may_exceed_the_limits_of_a_transaction)
     redis_rig_close (&s_rig);
     redis_rig_open (&s_rig, &config);
     redis_rig_words (&s_rig, "SET a 0", "+OK");
-    redis_rig_words (&s_rig, "MSET a 1 b 2 c 3",
-                     "-ERR a command on several keys is limited to 200,000 keys and to limits.value_max bytes; "
-                     "split it up");
+    redis_rig_words (
+        &s_rig, "MSET a 1 b 2 c 3",
+        "-ERR a command on several keys is limited to 200,000 keys and to limits.value_max bytes; "
+        "split it up");
     redis_rig_words (&s_rig, "GET a", "$1\r\n0");
     redis_rig_words (&s_rig, "DEL a b c", ":1");
 }

@@ -15,7 +15,8 @@ s_arrival (route_t first, unsigned obstacles)
         return ROUTE_QUEUE;
     if (first == ROUTE_MERGED && !S_HAS (NOTHING_TO_MERGE) && !S_HAS (CLUSTER_CLIENT))
         return ROUTE_MERGED;
-    if (first != ROUTE_QUEUE && !S_HAS (NO_KEYS) && !S_HAS (CHEAPER_ALONE) && !S_HAS (REDIRECTED))
+    if (first != ROUTE_QUEUE && !S_HAS (NO_KEYS) && !S_HAS (CHEAPER_ALONE) && !S_HAS (REDIRECTED)
+        && !S_HAS (GETS_PUSHES))
         return ROUTE_BATCH;
     return ROUTE_QUEUE;
 }

@@ -11,6 +11,7 @@
 #include "redis/connection/acl.h"
 #include "redis/connection/route.h"
 #include "redis/topology/slots.h"
+#include "redis/tracking/tracking.h"
 #include "redis/protocol/confinement.h"
 #include "redis/scripting/batch_sender.h"
 #include "protocol/slot.h"
@@ -19,9 +20,9 @@
 #define S_MERGED_BYTES_MAX (2U << 20)
 #define S_MERGED_REPLY_BYTES (8U << 20)                       // As estimated from earlier replies
 #define S_WINDOW (GATEWAY_OUTPUT_PAUSE / GATEWAY_REPLY_LEAST) // Single commands that can be in flight
-#define S_PROBE 3          // This many commands show whether a pipeline is of a kind that gains nothing
-#define S_MERGED_MIN 2     // The round trips that a commit across partitions must replace
-#define S_SANDBOXED_MIN 4  // The same if it has to read its keys into a sandbox first
+#define S_PROBE 3           // This many commands show whether a pipeline is of a kind that gains nothing
+#define S_MERGED_MIN 2      // The round trips that a commit across partitions must replace
+#define S_SANDBOXED_MIN 4   // The same if it has to read its keys into a sandbox first
 #define S_SANDBOXED_AFTER 8 // A merge that has already saved this many round trips stays out of the sandbox
 #define S_NO_SLOT UINT32_MAX
 #define S_NO_PARTITION UINT32_MAX
@@ -58,9 +59,11 @@ s_connection_obstacles (const redis_connection_t *connection)
 {
     const gateway_t *gateway = connection->gateway;
     const multi_t *multi = &connection->multi;
+    const tracker_t *tracker = connection->tracker;
     if (multi->open || multi->watched_count || multi->unguarded || !connection->authenticated
-        || connection->is_sentinel || connection->tracker || connection->subscriber || connection->mute
-        || connection->skip || connection->peeks)
+        || connection->is_sentinel || connection->mute || connection->skip || connection->peeks
+        || (tracker && (tracker_is_excepted (tracker) || tracker_options (tracker)->noloop))
+        || (connection->protocol == 2 && redis_connection_is_subscribed (connection)))
         return OBSTACLE_CONNECTION_STATE;
     if (gateway_waiting (gateway) || gateway_is_isolated (gateway) || gateway_is_paused (gateway))
         return OBSTACLE_NOT_SERVING;
@@ -327,7 +330,8 @@ s_scan (s_scan_t *self, uint32_t flags, bool is_merged)
             continue;
         complete = self->plan;
         if (!is_merged
-            && ((limit && complete.count >= limit) || (complete.count >= S_PROBE && s_is_better_alone (self))))
+            && ((limit && complete.count >= limit)
+                || (complete.count >= S_PROBE && s_is_better_alone (self))))
             break;
     }
     self->plan = complete;
@@ -352,10 +356,12 @@ s_may_gain_by_merging (const s_scan_t *self)
 {
     const batch_plan_t *plan = &self->plan;
     const redis_connection_t *connection = self->connection;
-    if (!self->is_scattered || plan->transactions + plan->scripts >= S_SANDBOXED_MIN || plan->count >= S_WINDOW)
+    if (!self->is_scattered || plan->transactions + plan->scripts >= S_SANDBOXED_MIN
+        || plan->count >= S_WINDOW)
         return false;
     return self->in_multi
-           || (order_is_atomic (connection) && (self->keys > 1 || !gateway_is_standalone (connection->gateway)));
+           || (order_is_atomic (connection)
+               && (self->keys > 1 || !gateway_is_standalone (connection->gateway)));
 }
 
 //  Returns what a scan without merging has found.
@@ -368,6 +374,8 @@ s_pipeline_obstacles (const s_scan_t *self)
     unsigned obstacles = 0;
     if (!s_may_gain_by_merging (self))
         obstacles |= OBSTACLE_NOTHING_TO_MERGE;
+    if (self->connection->tracker || self->connection->subscriber)
+        obstacles |= OBSTACLE_GETS_PUSHES;
     if (plan->flags & BATCH_ONE_SLOT)
         obstacles |= OBSTACLE_CLUSTER_CLIENT;
     if (plan->slot == S_NO_SLOT)

@@ -9,6 +9,7 @@
 #include "batch_impl.h"
 #include "redis/scripting/batch_sender.h"
 #include "redis/scripting/trial.h"
+#include "redis/tracking/tracking.h"
 #include "storage/operations/in_place.h"
 
 #define S_NO_SPANNING_MS 10000
@@ -89,11 +90,23 @@ s_send (redis_request_t *request)
 //  ------------------------------------------------------------------------------------------------
 //  Merging
 
+//  Returns false if the transaction has no room for it.
+static bool
+s_queue (redis_connection_t *connection, const command_t *command, const batch_command_t *parsed)
+{
+    const multi_limits_t limits = transaction_limits (connection->gateway, true);
+    if (connection->tracker)
+        tracker_begin (
+            &(redis_request_t) {
+                .connection = connection, .command = command, .args = parsed->args, .count = parsed->count },
+            true);
+    return !multi_queue (&connection->multi, command, parsed->args, parsed->count, &limits);
+}
+
 static void
 s_run_merged (redis_request_t *request)
 {
     multi_t *multi = &request->connection->multi;
-    const multi_limits_t limits = transaction_limits (request->gateway, true);
     const batch_item_t *item = s_of (request)->items;
     const command_t *culprit;
     BATCH_COMMAND (command);
@@ -101,7 +114,10 @@ s_run_merged (redis_request_t *request)
     multi->orders_messages = publisher_is_ordered (request->gateway);
     for (bytes_t input = s_commands (request); fits && batch_next_command (&input, &command); item++)
         fits = item->kind == BATCH_MULTI || item->kind == BATCH_EXEC
-               || !multi_queue (multi, item->command, command.args, command.count, &limits);
+               || s_queue (request->connection, item->command, &command);
+    request->command = command_find (request_arg (request, 0));
+    if (request->connection->tracker)
+        tracker_begin (request, false);
     if (fits && !multi_plan (multi, &culprit))
         transaction_run (request, trial_run);
     else {

@@ -105,7 +105,8 @@ order_expects_fault (const redis_connection_t *connection, uint32_t partition, b
     const member_t *primary = view_member (view, part->primary);
     uint32_t live = view_live (view, part);
     return live == 0 || !primary || primary->status == MEMBER_SUSPECT
-           || (writes && (live < part->reps_count || live < view_min_sync (view, buf_bytes (&connection->map))));
+           || (writes
+               && (live < part->reps_count || live < view_min_sync (view, buf_bytes (&connection->map))));
 }
 
 static inline bool
@@ -334,7 +335,8 @@ s_may_add (gateway_t *gateway, const s_call_t *call)
     if (call->command->flags & COMMAND_CHAINS)
         return s_script_may_add (gateway, call);
     return command_may_add (call->command)
-           && (call->command->id != COMMAND_ID_SORT || command_writes (call->command, call->args, call->count));
+           && (call->command->id != COMMAND_ID_SORT
+               || command_writes (call->command, call->args, call->count));
 }
 
 //  True if a command must fail like a refused one before it, because it could make others look for data that

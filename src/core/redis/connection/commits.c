@@ -172,8 +172,8 @@ s_submit (commits_t *self, caller_t *caller, const exec_value_t *value)
     if (job.queues && !caller->request->connection->tracker && !gateway_is_full (caller->request->gateway))
         job.join_bytes = self->config->value_max / S_JOIN_MARGIN;
     //  The primaries need not try records whose replies are known, as those of an MSET are.
-    job.request.brief = value->plain_puts == value->records_count && !value->conditions_count && !value->slices
-                        && job.queues && !caller->request->connection->tracker && self->view
+    job.request.brief = value->plain_puts == value->records_count && !value->conditions_count
+                        && !value->slices && job.queues && !caller->request->connection->tracker && self->view
                         && self->view->level >= FEATURE_ATOMIC_COMMANDS;
     caller->brief_puts = job.request.brief ? value->plain_puts : 0;
     buf_t joined = BUF_INIT;

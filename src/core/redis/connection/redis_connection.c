@@ -276,8 +276,7 @@ redis_connection_is_full (const redis_connection_t *self)
 {
     uint64_t waiting = self->output.size - self->written;
     return (int32_t) self->requests >= self->requests_max || waiting > GATEWAY_OUTPUT_PAUSE || self->again
-           || self->requests * self->expected > GATEWAY_OUTPUT_PAUSE
-           || s_is_gateway_full (self->gateway);
+           || self->requests * self->expected > GATEWAY_OUTPUT_PAUSE || s_is_gateway_full (self->gateway);
 }
 
 bool

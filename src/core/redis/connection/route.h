@@ -29,38 +29,39 @@ typedef enum {
 
 enum {
     //  The node and the connection
-    OBSTACLE_NOT_SERVING = 1 << 0,      // The node is starting, has no quorum, or has paused its clients
-    OBSTACLE_NO_RUN = 1 << 1,           // An AP map or the user's permissions forbid RUN
-    OBSTACLE_NO_BORROWING = 1 << 2,     // The gateway has no access to the storage actors
-    OBSTACLE_WOULD_OVERTAKE = 1 << 3,   // Earlier commands or commits have to end first
-    OBSTACLE_CONNECTION_STATE = 1 << 4, // It watches, tracks or subscribes, for example
-    OBSTACLE_CLUSTER_CLIENT = 1 << 5,   // The client expects CROSSSLOT and MOVED
-    OBSTACLE_NOLOOP = 1 << 6,           // Tracking with NOLOOP needs the version of each written key
+    OBSTACLE_NOT_SERVING = 1 << 0,         // The node is starting, has no quorum, or has paused its clients
+    OBSTACLE_NO_RUN = 1 << 1,              // An AP map or the user's permissions forbid RUN
+    OBSTACLE_NO_BORROWING = 1 << 2,        // The gateway has no access to the storage actors
+    OBSTACLE_WOULD_OVERTAKE = 1 << 3,      // Earlier commands or commits have to end first
+    OBSTACLE_CONNECTION_STATE = 1 << 4,    // It watches keys, for example
+    OBSTACLE_GETS_PUSHES = 1 << 5,         // It tracks or subscribes
+    OBSTACLE_CLUSTER_CLIENT = 1 << 6,      // The client expects CROSSSLOT and MOVED
+    OBSTACLE_NOLOOP = 1 << 7,              // Tracking with NOLOOP needs the version of each written key
 
     //  The pipeline
-    OBSTACLE_NOTHING_TO_MERGE = 1 << 7, // Its commands need not wait for other partitions
-    OBSTACLE_CHEAPER_ALONE = 1 << 8,    // Its commands are at least as fast one by one
-    OBSTACLE_REDIRECTED = 1 << 9,      // They must be answered with MOVED
+    OBSTACLE_NOTHING_TO_MERGE = 1 << 8,    // Its commands need not wait for other partitions
+    OBSTACLE_CHEAPER_ALONE = 1 << 9,       // Its commands are at least as fast one by one
+    OBSTACLE_REDIRECTED = 1 << 10,         // They must be answered with MOVED
 
     //  The commands
-    OBSTACLE_COMPUTES = 1 << 10,         // A script, or a command that combines keys
-    OBSTACLE_PUBLISHES = 1 << 11,        // A message must be ordered with the commit
-    OBSTACLE_LISTS_KEYS = 1 << 12,       // A listing of keys must not see a later write
-    OBSTACLE_SEES_DEFAULT_TTL = 1 << 13, // A command must not see the default TTL of an earlier write
-    OBSTACLE_ONLY_READS = 1 << 14,       // A single command that can read local memory instead
-    OBSTACLE_LONG_RUNNING = 1 << 15,     // They would occupy a storage actor for too long
-    OBSTACLE_FAILED = 1 << 16,           // Preparing them has failed, which the sandbox reports
+    OBSTACLE_COMPUTES = 1 << 11,           // A script, or a command that combines keys
+    OBSTACLE_PUBLISHES = 1 << 12,          // A message must be ordered with the commit
+    OBSTACLE_LISTS_KEYS = 1 << 13,         // A listing of keys must not see a later write
+    OBSTACLE_SEES_DEFAULT_TTL = 1 << 14,   // A command must not see the default TTL of an earlier write
+    OBSTACLE_ONLY_READS = 1 << 15,         // A single command that can read local memory instead
+    OBSTACLE_LONG_RUNNING = 1 << 16,       // They would occupy a storage actor for too long
+    OBSTACLE_FAILED = 1 << 17,             // Preparing them has failed, which the sandbox reports
 
     //  The keys and records
-    OBSTACLE_NO_KEYS = 1 << 17,            // No key says which primary to ask
-    OBSTACLE_SEVERAL_DATABASES = 1 << 18,  // A RUN has only one
-    OBSTACLE_OUT_OF_REACH = 1 << 19,       // Some are in partitions that the primary cannot borrow
-    OBSTACLE_SEVERAL_PARTITIONS = 1 << 20, // No single log entry can hold the changes
-    OBSTACLE_MANY_RECORDS = 1 << 21,       // More than EXEC_RECORDS_SMALL
-    OBSTACLE_MANY_CONDITIONS = 1 << 22,    // Likewise
-    OBSTACLE_OVERSIZE = 1 << 23,           // A stored value may exceed limits.value_max
-    OBSTACLE_SLICED = 1 << 24,             // The changes need several messages (ADR 69)
-    OBSTACLE_RESERVED = 1 << 25,           // The commit takes over the locks of a reservation
+    OBSTACLE_NO_KEYS = 1 << 18,            // No key says which primary to ask
+    OBSTACLE_SEVERAL_DATABASES = 1 << 19,  // A RUN has only one
+    OBSTACLE_OUT_OF_REACH = 1 << 20,       // Some are in partitions that the primary cannot borrow
+    OBSTACLE_SEVERAL_PARTITIONS = 1 << 21, // No single log entry can hold the changes
+    OBSTACLE_MANY_RECORDS = 1 << 22,       // More than EXEC_RECORDS_SMALL
+    OBSTACLE_MANY_CONDITIONS = 1 << 23,    // Likewise
+    OBSTACLE_OVERSIZE = 1 << 24,           // A stored value may exceed limits.value_max
+    OBSTACLE_SLICED = 1 << 25,             // The changes need several messages (ADR 69)
+    OBSTACLE_RESERVED = 1 << 26,           // The commit takes over the locks of a reservation
 };
 
 #define OBSTACLES_TO_LOOKING_AHEAD                                                                           \
@@ -71,7 +72,7 @@ enum {
 static const unsigned route_ruled_out_by[ROUTE_COUNT] = {
     [ROUTE_MERGED]     = OBSTACLES_TO_LOOKING_AHEAD | OBSTACLE_NOTHING_TO_MERGE | OBSTACLE_CLUSTER_CLIENT,
     [ROUTE_BATCH]      = OBSTACLES_TO_LOOKING_AHEAD | OBSTACLE_NO_KEYS | OBSTACLE_CHEAPER_ALONE
-                       | OBSTACLE_REDIRECTED,
+                       | OBSTACLE_REDIRECTED | OBSTACLE_GETS_PUSHES,
     [ROUTE_QUEUE]      = 0,
 
     [ROUTE_RECORDS]    = OBSTACLE_COMPUTES | OBSTACLE_PUBLISHES | OBSTACLE_LISTS_KEYS
