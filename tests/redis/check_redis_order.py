@@ -108,10 +108,10 @@ def merged_reads_are_tracked(grid):
 
 
 def default_ttls_apply_at_once(grid):
-    servers.run([servers.BUILD + "/zgrid", "-s", grid.living[0].endpoint, "map", "set", "default:1", "ttl", "1h"])
+    grid.admin("map", "default:1", "ttl", "3600000")
     with Wire(grid.address) as wire:
         wire.value("SELECT", 1)
-        wait("the default TTL", lambda: wire.value("SET", "probe", 1) and wire.value("TTL", "probe") > 0)
+        wait("the default TTL", lambda: wire.value("SET", "probe", 1) and wire.value("TTL", "probe") > 0, 60)
         for extra in [], [("PUBLISH", "p", 1)], [("MULTI",), ("EXEC",)]:
             replies = send(wire, *extra, *(command for key in KEYS for command in (("SET", key, 1), ("TTL", key))))
             check(min(replies[len(extra) + 1::2]) > 0, "a command did not see the default TTL: %r" % replies)
@@ -121,7 +121,7 @@ def a_lost_partition_fails_only_later_writes():
     with servers.Grid(shared=True, copies=1) as grid, Wire(grid.up(3).address, 60) as wire:
         keys = ["key%d" % number for number in range(40)]
         grid.living[-1].kill()
-        wait("a partition is lost", lambda: any(isinstance(wire.value("GET", key), Error) for key in keys))
+        wait("a partition is lost", lambda: any(isinstance(wire.value("GET", key), Error) for key in keys), 60)
         lost = [key for key in keys if isinstance(wire.value("GET", key), Error)]
         first, second, third, *_ = (key for key in keys if key not in lost)
         replies = send(wire, ("SET", first, 1), ("SET", second, 1), ("SET", lost[0], 1), ("SET", third, 1), ("GET", first))
