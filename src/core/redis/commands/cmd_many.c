@@ -40,8 +40,9 @@ s_send_separately (redis_request_t *request, const s_keys_t *keys, bytes_t map)
     }
 }
 
-//  True if the command goes key by key after this refusal of its transaction. Single deletions need no memory or
-//  disk space. Primaries at the previous format level refuse even a transaction that only reads below min_sync.
+//  True if the command goes key by key after this refusal of its transaction. Single deletions need no memory
+//  or disk space. At the previous format level, primaries refuse every transaction below min_sync, even one
+//  that only reads.
 static bool
 s_falls_back (const redis_request_t *request, op_t op, const reply_t *reply)
 {

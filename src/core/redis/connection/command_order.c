@@ -268,8 +268,8 @@ s_is_one_request (const s_call_t *call, const order_place_t *place)
     return !place->is_atomic || (place->scope == ORDER_PER_SLOT && call->count <= EXEC_RECORDS_SMALL);
 }
 
-//  A standalone node refuses a request for a locked key, and later ones would overtake its retry. The same goes
-//  for a large write that has to wait for evictions.
+//  A standalone node refuses a request for a locked key, and later ones would overtake its retry. The same
+//  goes for a large write that has to wait for evictions.
 static bool
 s_may_be_retried (const redis_connection_t *connection, const s_call_t *call)
 {

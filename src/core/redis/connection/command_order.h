@@ -1,8 +1,8 @@
 //  command_order: decides when each command of a connection may start (doc/consistency.md).
 //
-//  Commands in the same *lane* may overlap, because the layers below keep their order. In a cluster, a lane is
-//  a partition. A command in another lane *stalls* in the input buffer until the earlier ones are answered,
-//  and can then share a commit with those behind it (batching/redis_batch.h).
+//  Commands in the same *lane* may overlap, because the layers below keep their order. In a cluster, a lane
+//  is a partition. A command in another lane *stalls* in the input buffer until the earlier ones are
+//  answered, and can then share a commit with those behind it (batching/redis_batch.h).
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef COMMAND_ORDER_H_INCLUDED
 #define COMMAND_ORDER_H_INCLUDED

@@ -177,7 +177,7 @@ s_order_fault (const s_step_t *step, const queued_t *queued, bool before_write)
     return NULL;
 }
 
-//  A flush takes no locks, so it cannot be part of the atomic step. Returns one that would have to be, or NULL.
+//  A flush takes no locks, so it cannot join the atomic step. Returns one that would have to, or NULL.
 static const command_t *
 s_find_misplaced_flush (const multi_t *self)
 {
