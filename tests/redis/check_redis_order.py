@@ -77,8 +77,9 @@ def merged_commands_stay_separate(grid):
     with Wire(grid.address) as wire:
         wire.value("FLUSHALL")
         before = stat(wire, b"cmdstat_set")
-        replies = send(wire, ("SET", "a", "x"), ("INCR", "a"), ("LPUSH", "b", 1), ("SET", "c"), ("GET", "b"), ("SET", "d", 1, "EX", 0),
-                       ("MULTI",), ("INCR", "e"), ("INCR", "a"), ("EXEC",), ("PUBLISH", "p", 1), ("MGET", "a", "e"))
+        replies = send(wire, ("SET", "a", "x"), ("INCR", "a"), ("LPUSH", "b", 1), ("SET", "c"), ("GET", "b"),
+                       ("SET", "d", 1, "EX", 0), ("MULTI",), ("INCR", "e"), ("INCR", "a"), ("EXEC",),
+                       ("PUBLISH", "p", 1), ("MGET", "a", "e"))
         failed = [number for number, reply in enumerate(replies) if isinstance(reply, Error)]
         check(failed == [1, 3, 4, 5] and replies[9][0] == 1 and isinstance(replies[9][1], Error) and replies[11] == [b"x", b"1"],
               "an error did not stay with its command: %r" % replies)

@@ -34,7 +34,8 @@ def scenario():
           "it did not test the default configuration")
     readers = {line["client"] for line in completed if "pinned" in line["client"] and line["op"] == "get"}
     check(len(readers) == 3, "the pinned readers are %s" % sorted(readers))
-    missing = {"lock", "unlock", "txn_get", "txn_incr", "txn_follow", "txn_put", "step", "get_steps"} - {line["op"] for line in completed}
+    expected = {"lock", "unlock", "txn_get", "txn_incr", "txn_follow", "txn_put", "step", "get_steps"}
+    missing = expected - {line["op"] for line in completed}
     check(not missing, "no client completed %s" % sorted(missing))
     check(any(line["client"].startswith("follower") and line["op"] == "get" for line in completed), "the registry was not read")
     check(number_after("Coverage:", output) >= 3 * 32 and number_after("keys and", output) >= 32,

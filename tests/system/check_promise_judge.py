@@ -27,7 +27,8 @@ STEPS = [operation("step", "ok", 0, 20, value=step) for step in (1, 2)]
 CORRECT = {
     "an MSET in doubt": [MSET, operation("txn_put", "maybe", 10, value=8), operation("txn_get", "ok", 20, values=[8, 8])],
     "a pipeline that is under way": [*STEPS, operation("get_steps", "ok", 10, values=[1, 0])],
-    "a pipeline in doubt": [STEPS[0], operation("step", "maybe", 0, 20, value=2), operation("get_steps", "ok", 30, values=[1, 0])],
+    "a pipeline in doubt": [STEPS[0], operation("step", "maybe", 0, 20, value=2),
+                            operation("get_steps", "ok", 30, values=[1, 0])],
     "a lock that is passed on": [LOCK, operation("lock", "ok", 5, 20, result=6), operation("unlock", "ok", 10, value=5)],
     "a lease that ends": [LOCK, operation("unlock", "maybe", 10, value=5), operation("lock", "ok", 20, result=6)],
     "a transaction in doubt": [INCREMENT, operation("txn_incr", "maybe", 10), operation("txn_get", "ok", 20, values=[2, 2])],
