@@ -298,6 +298,13 @@ s_read_others (s_reader_t *self)
 //  ------------------------------------------------------------------------------------------------
 //  Strings
 
+//  A cluster allows MGET only within one slot, and zgrid limits the size of its reply.
+static bool
+s_uses_mget (const s_reader_t *self)
+{
+    return !self->source->cluster && !self->source->is_zgrid;
+}
+
 static void
 s_request_strings (s_reader_t *self, s_request_t *request)
 {
@@ -311,7 +318,7 @@ s_request_strings (s_reader_t *self, s_request_t *request)
         s_queue_for_each (self, "PTTL", keys);
     else
         resp_client_command (self->client, "INFO", "keyspace");
-    if (self->source->cluster) { // A cluster allows MGET only within one slot
+    if (!s_uses_mget (self)) {
         s_queue_for_each (self, "GET", keys);
         return;
     }
@@ -354,7 +361,7 @@ s_receive_strings (s_reader_t *self, const s_request_t *request)
 {
     const copy_batch_t *keys = &request->keys;
     resp_token_t token;
-    bool cluster = self->source->cluster;
+    bool uses_mget = s_uses_mget (self);
     self->sent_at = request->sent_at;
     if (keys->count == 0)
         return true;
@@ -364,11 +371,11 @@ s_receive_strings (s_reader_t *self, const s_request_t *request)
         for (uint32_t at = 0; at < keys->count; at++)
             if (!s_postpone (self, &self->strings, copy_batch_get (keys, at).key))
                 return false;
-        return resp_client_skip (self->client, cluster ? keys->count : 1);
+        return resp_client_skip (self->client, uses_mget ? 1 : keys->count);
     }
-    if (!cluster && !resp_client_expect (self->client, TOKEN_ARRAY, "MGET", &token))
+    if (uses_mget && !resp_client_expect (self->client, TOKEN_ARRAY, "MGET", &token))
         return false;
-    if (!cluster && token.number != keys->count)
+    if (uses_mget && token.number != keys->count)
         return resp_client_reject (self->client, "MGET", &token);
     for (uint32_t at = 0; at < keys->count; at++)
         if (!s_receive_string (self, copy_batch_get (keys, at).key,
