@@ -3,11 +3,13 @@
 
 SPDX-License-Identifier: MPL-2.0
 """
+import re
 from concurrent.futures import ThreadPoolExecutor
 
 import servers
 import plain_redis
-from servers import check
+from servers import check, wait
+from wire import Error, Wire, plain, request
 
 KEYS = ["step%d" % number for number in range(12)]
 
@@ -62,17 +64,70 @@ def atomic_commands(grid):
           "a command with many keys failed")
 
 
-def data_precedes_its_signal(grid):
-    def write(pipeline, number):
-        for field in range(80):
-            pipeline.hset("report%d" % number, field, 1)
-        pipeline.sadd("ready", number)
+def stat(wire, name):
+    return int(re.search(rb"\n%s:calls=(\d+)" % name, wire.value("INFO", "commandstats"))[1])
 
-    def observe(client):
-        number = client.spop("ready")
-        check(not number or client.hlen(b"report" + number) == 80, "a report was announced before it was complete")
 
-    race(grid, 60, write, observe)
+def send(wire, *commands):
+    wire.send(b"".join(request(*command) for command in commands))
+    return [plain(wire.reply()) for _ in commands]
+
+
+def merged_commands_stay_separate(grid):
+    with Wire(grid.address) as wire:
+        wire.value("FLUSHALL")
+        before = stat(wire, b"cmdstat_set")
+        replies = send(wire, ("SET", "a", "x"), ("INCR", "a"), ("LPUSH", "b", 1), ("SET", "c"), ("GET", "b"),
+                       ("SET", "d", 1, "EX", 0), ("MULTI",), ("INCR", "e"), ("INCR", "a"), ("EXEC",),
+                       ("PUBLISH", "p", 1), ("MGET", "a", "e"))
+        failed = [number for number, reply in enumerate(replies) if isinstance(reply, Error)]
+        check(failed == [1, 3, 4, 5] and replies[9][0] == 1 and isinstance(replies[9][1], Error) and replies[11] == [b"x", b"1"],
+              "an error did not stay with its command: %r" % replies)
+        check(stat(wire, b"cmdstat_set") == before + 2, "merged commands are miscounted")
+        replies = send(wire, ("MULTI",), ("FLUSHDB",), ("SET", "a", "y"), ("EXEC",), ("GET", "a"))
+        check(replies[3].startswith("EXECABORT") and replies[4] == b"x", "a flush was not refused: %r" % replies)
+
+
+def merged_reads_are_tracked(grid):
+    with Wire(grid.address) as reader, Wire(grid.address) as writer:
+        send(reader, ("HELLO", 3), ("CLIENT", "TRACKING", "ON"))
+        reader.send(b"".join(request("GET", key) for key in KEYS))
+        unanswered, cached = list(KEYS), set()
+
+        def receive():
+            kind, value = reader.reply()
+            if kind != b">":
+                cached.add(unanswered.pop(0).encode())
+            else:
+                cached.difference_update(plain(value[1]) or set(cached))
+
+        while unanswered:
+            receive()
+        writer.value("MSET", *(word for key in KEYS for word in (key, "new")))
+        while cached:  # A missing invalidation ends in a timeout.
+            receive()
+
+
+def default_ttls_apply_at_once(grid):
+    grid.admin("map", "default:1", "ttl", "3600000")
+    with Wire(grid.address) as wire:
+        wire.value("SELECT", 1)
+        wait("the default TTL", lambda: wire.value("SET", "probe", 1) and wire.value("TTL", "probe") > 0, 60)
+        for extra in [], [("PUBLISH", "p", 1)], [("MULTI",), ("EXEC",)]:
+            replies = send(wire, *extra, *(command for key in KEYS for command in (("SET", key, 1), ("TTL", key))))
+            check(min(replies[len(extra) + 1::2]) > 0, "a command did not see the default TTL: %r" % replies)
+
+
+def a_lost_partition_fails_only_later_writes():
+    with servers.Grid(shared=True, copies=1) as grid, Wire(grid.up(3).address, 60) as wire:
+        keys = ["key%d" % number for number in range(40)]
+        grid.living[-1].kill()
+        wait("a partition is lost", lambda: any(isinstance(wire.value("GET", key), Error) for key in keys), 60)
+        lost = [key for key in keys if isinstance(wire.value("GET", key), Error)]
+        first, second, third, *_ = (key for key in keys if key not in lost)
+        replies = send(wire, ("SET", first, 1), ("SET", second, 1), ("SET", lost[0], 1), ("SET", third, 1), ("GET", first))
+        check(replies[:2] == [b"OK", b"OK"] and replies[2].startswith("CLUSTERDOWN") and replies[3:] == [replies[2], b"1"],
+              "the replies around a lost partition are %r" % replies)
 
 
 def scenario():
@@ -81,13 +136,15 @@ def scenario():
         settings = {"node.routers": routers, "storage.actors": actors, "storage.borrow": borrow}
         with servers.one_node(shared=True, **settings) as grid:
             total_order(grid.up(), 1000)
-    with servers.Grid(shared=True) as grid:
-        data_precedes_its_signal(grid.up(3))
-    for settings in {"sets": {"gateway.order": "strict"}}, {"partitions": 1}:
+    for settings in {}, {"partitions": 1}:
         with servers.Grid(shared=True, **settings) as grid:
             total_order(grid.up(3), 100)
             atomic_commands(grid)
-    return "standalone, with one partition, and with each gateway.order"
+            merged_commands_stay_separate(grid)
+            merged_reads_are_tracked(grid)
+            default_ttls_apply_at_once(grid)
+    a_lost_partition_fails_only_later_writes()
+    return "standalone, and in clusters with one and several partitions"
 
 
 if __name__ == "__main__":

@@ -1,8 +1,10 @@
-//  cmd_many: commands with several keys: sends one record per key, and replies when all are answered.
+//  cmd_many: commands with several keys. They have one record per key, and these form one transaction unless
+//  the order is per key (connection/command_order.h).
 //  SPDX-License-Identifier: MPL-2.0
 
 #include <zgrid_error.h>
 
+#include "protocol/feature.h"
 #include "protocol/slot.h"
 #include "redis/topology/cluster_redirect.h"
 #include "commands.h"
@@ -38,6 +40,19 @@ s_send_separately (redis_request_t *request, const s_keys_t *keys, bytes_t map)
     }
 }
 
+//  True if the command goes key by key after this refusal of its transaction. Single deletions need no memory
+//  or disk space. At the previous format level, primaries refuse every transaction below min_sync, even one
+//  that only reads.
+static bool
+s_falls_back (const redis_request_t *request, op_t op, const reply_t *reply)
+{
+    refusal_t reason = reply->status == ZGRID_UNAVAILABLE ? refusal_of (reply) : REFUSAL_NONE;
+    if (op == OP_DEL)
+        return reply->status == ZGRID_TOOBIG || reply->status == ZGRID_NOMEM || reason == REFUSAL_DISK;
+    return op != OP_PUT && reason == REFUSAL_MIN_SYNC && request_view (request)
+           && request_view (request)->level < FEATURE_ATOMIC_COMMANDS;
+}
+
 static void
 s_executed (redis_request_t *request, const reply_t *reply, uint64_t mark)
 {
@@ -46,8 +61,7 @@ s_executed (redis_request_t *request, const reply_t *reply, uint64_t mark)
     mp_reader_t reader;
     (void) mark;
     buf_reset (request_scratch (request));
-    //  A transaction needs memory, but deleting keys must work even if there is none.
-    if (reply->status == ZGRID_TOOBIG || (reply->status == ZGRID_NOMEM && keys.op != OP_PUT))
+    if (s_falls_back (request, keys.op, reply) && request_may_send_more (request))
         s_send_separately (request, request_state (request, 0), request_map (request));
     else if (!exec_value_open (reply, keys.count, &reader))
         request_fail_status (request, reply->status == ZGRID_OK ? &one : reply);
@@ -62,23 +76,27 @@ s_executed (redis_request_t *request, const reply_t *reply, uint64_t mark)
         }
 }
 
-//  A command that is too large for a transaction still works, but key by key.
+//  Whatever was stored can be deleted, so a deletion that is too large for a transaction goes key by key.
 static void
 s_send (redis_request_t *request, const s_keys_t *keys, bytes_t map)
 {
-    if (!request_is_atomic (request) || keys->count > EXEC_RECORDS_LARGE) {
+    if (!request_is_atomic (request)) {
         s_send_separately (request, keys, map);
         return;
     }
     exec_value_t value = { .partitions = request_config (request)->partitions };
-    for (uint32_t at = 0; at < keys->count; at++) {
+    for (uint32_t at = 0; at < keys->count && keys->count <= EXEC_RECORDS_LARGE; at++) {
         grid_request_t record = s_record (request, keys, map, at);
         exec_value_record (&value, &record);
     }
-    if (value.records.size > request_config (request)->value_max)
+    if (keys->count <= EXEC_RECORDS_LARGE && value.records.size <= request_config (request)->value_max) {
+        if (keys->op == OP_PUT || request_keep (request))
+            transaction_send (request, &value, s_executed, 0);
+    } else if (keys->op == OP_DEL)
         s_send_separately (request, keys, map);
-    else if (request_keep (request))
-        transaction_send (request, &value, s_executed, 0);
+    else
+        request_fail (request, "ERR a command on several keys is limited to 200,000 keys and to "
+                               "limits.value_max bytes; split it up");
     exec_value_clear (&value);
 }
 
@@ -106,7 +124,7 @@ s_is_complete (redis_request_t *request, s_sum_t *sum, const reply_t *reply)
         buf_reset (request_scratch (request));
         buf_add (request_scratch (request), reply->meta.data, reply->meta.size);
     }
-    //  The router has already cancelled the commands that waited for this key. Held ones must not pass them.
+    //  The router has already cancelled the commands that waited for this key. Later ones must not pass them.
     if (sum->failure && !sum->has_timed_out)
         sum->has_timed_out = request_cancel_after_timeout (request, reply);
     if (--sum->left || !sum->failure)
