@@ -69,7 +69,7 @@ EXTRA_DIST += bench/README.md bench/run bench/clients.py bench/clients.mjs bench
     bench/harness/scale.py bench/harness/servers.py bench/harness/single.py bench/harness/storage.py \
     bench/harness/watch.py bench/harness/instructions.py bench/harness/round_trips.py bench/callgrind_hooks.c \
     bench/harness/syncs.py bench/slow_sync.c \
-    bench/round-trips bench/confirmed-reads \
+    bench/round-trips bench/confirmed-reads bench/strict-order \
     bench/blocked-workers bench/harness/registry.py bench/registry/go.mod bench/registry/go.sum \
     bench/registry/main.go bench/registry/zgrid.go bench/registry/etcd.go bench/registry/etcd/main.go
 EXTRA_DIST += bench/harness/followers.py $(addprefix bench/registry/followers/,etcd.go main.go workloads.go zgrid.go)

@@ -20,7 +20,7 @@ def _modules (build: str) -> str:
     return os.path.join (directory, 'node_modules')
 
 
-def _rate (bench: Bench, port: int, prefix: str, flags: tuple [str, ...] = ()) -> float:
+def jobs_per_second (bench: Bench, port: int, prefix: str, flags: tuple [str, ...] = ()) -> float:
     program = ['env', f'NODE_PATH={_modules (bench.options.build)}', 'node', os.path.join (SOURCE, 'bench', 'bullmq.js')]
     login = [flags [flags.index (flag) + 1] for flag in ('-a', '-u') if flag in flags]
     return float (processes.output_json ([*program, str (port), prefix, str (bench.options.seconds), *login]) ['per_second'])
@@ -33,7 +33,7 @@ def synced (bench: Bench) -> list [Line]:
     valkey = cache (partial (servers.redis, bench, bench.options.valkey, replicas=1, synced=True, authenticated=True))
 
     def rate (target: Target, prefix: str = 'bull') -> float:
-        return _rate (bench, target.port, prefix, target.flags)
+        return jobs_per_second (bench, target.port, prefix, target.flags)
 
     peer = {f'{servers.release_name (bench.options.valkey)}, `appendfsync always`': lambda: rate (valkey ())}
     setup = 'BullMQ, 3 members synced and authenticated'
@@ -44,7 +44,7 @@ def synced (bench: Bench) -> list [Line]:
 
 def bullmq (bench: Bench) -> list [Line]:
     """Nothing is written to disk, and Valkey has no replica."""
-    rate = partial (_rate, bench)
+    rate = partial (jobs_per_second, bench)
 
     @cache
     def zgrid (members: int) -> servers.Zgrid:
