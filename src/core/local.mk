@@ -64,7 +64,8 @@ libzgrid_core_la_SOURCES += \
     src/core/data/locks/keep_record.c src/core/data/locks/lock.c src/core/data/locks/lock_change.c \
     src/core/data/locks/holder.c src/core/data/locks/lock_code.c src/core/data/locks/lock_reader.c \
     src/core/data/partition/dedup.c src/core/data/partition/intent.c src/core/data/partition/lock_index.c \
-    src/core/data/partition/log_entry.c src/core/data/partition/oplog.c src/core/data/partition/outcome.c \
+    src/core/data/partition/log_entry.c src/core/data/partition/log_positions.c \
+    src/core/data/partition/oplog.c src/core/data/partition/outcome.c \
     src/core/data/partition/follower_state.c \
     src/core/data/partition/pending_replies.c src/core/data/partition/replica_state.c src/core/data/partition/session_id.c \
     src/core/data/partition/large_results.c src/core/data/partition/result_template.c \
@@ -160,6 +161,7 @@ libzgrid_core_la_SOURCES += \
     src/core/router/pubsub/sequencer.c src/core/router/pubsub/subscribers.c src/core/router/pubsub/tally.c \
     src/core/router/pubsub/topics.c \
     src/core/router/transactions/commit.c src/core/router/transactions/commit_parts.c \
+    src/core/router/transactions/quiet_reads.c \
     src/core/router/transactions/commit_probes.c src/core/router/transactions/commit_receive.c \
     src/core/router/transactions/commit_send.c src/core/router/transactions/committer.c \
     src/core/router/transactions/committer_queue.c src/core/router/transactions/contention.c \
@@ -203,6 +205,7 @@ libzgrid_core_la_SOURCES += \
     src/core/storage/operations/op_collection.c src/core/storage/operations/op_copy.c \
     src/core/storage/operations/op_exec.c src/core/storage/operations/op_keep.c src/core/storage/operations/op_key.c \
     src/core/storage/operations/op_lock.c src/core/storage/operations/op_number.c src/core/storage/operations/op_outcome.c \
+    src/core/storage/operations/op_probe.c \
     src/core/storage/operations/op_own.c src/core/storage/operations/op_poll.c src/core/storage/operations/op_scan.c \
     src/core/storage/operations/op_sequence.c src/core/storage/operations/poll_round.c \
     src/core/storage/operations/poll_rows.c src/core/storage/operations/scan_page.c \

@@ -112,6 +112,7 @@ s_make_storage (zgrid_node_t *self, uint32_t index, const uint8_t *seed)
     if (node_has_gateway (self)) // A node that runs no scripts for Redis clients runs none for anyone
         config.scripts = primary_script_functions (&self->script_config);
     config.node_barrier = &self->barrier;
+    config.positions = self->positions;
     config.reads = strcmp (node_text (self, SETTING_cluster_read), "lease") == 0   ? READS_LEASED
                    : settings_is_configured (self->settings, SETTING_cluster_read) ? READS_CONFIRMED
                                                                                    : READS_DEFAULT;
@@ -224,6 +225,7 @@ s_start_router (zgrid_node_t *self, uint32_t index)
         .beacon_inproc = self->beacon_inproc,
         .reach = &self->reach,
         .queued_ms = &self->queued_ms,
+        .positions = self->positions,
         .waiting = &self->waiting,
         .describe_replay = node_describe_replay,
         .describe_arg = self,
@@ -284,13 +286,14 @@ s_make_storages (zgrid_node_t *self)
     if (self->epochs && threads_have_barrier ())
         epochs_set_barrier (self->epochs, threads_barrier);
     self->budgets = budgets_new ();
+    self->positions = log_positions_new (self->partitions);
     self->connections = conn_table_new ();
     uint8_t audience_seed[HASH_SEED_SIZE];
     self->audience_lock = (pthread_mutex_t) PTHREAD_MUTEX_INITIALIZER;
     if (getrandom (audience_seed, sizeof audience_seed, 0) == (ssize_t) sizeof audience_seed)
         self->audience = audience_new (audience_seed,
                                        &(audience_lock_t) { s_set_locked, &self->audience_lock });
-    bool made = self->audience && self->epochs && self->budgets && self->connections;
+    bool made = self->audience && self->epochs && self->budgets && self->positions && self->connections;
     if (made) {
         budgets_set_limits (self->budgets, &self->limits);
         atomic_store (&inflight_replies_waiting ()->most, s_waiting_bytes (self));
@@ -488,6 +491,7 @@ s_stop_all (zgrid_node_t *self)
     epochs_destroy (&self->epochs);
     audience_destroy (&self->audience);
     budgets_destroy (&self->budgets);
+    log_positions_destroy (&self->positions);
     s_free_text (&self->router_inproc);
     s_drop_name (self, &self->beacon_inproc, beacon);
     s_drop_name (self, &self->moves_inproc, rebalancer);

@@ -225,6 +225,7 @@ s_make_own (zgrid_node_t *self)
     own->group.working_memory.pool_max = node_memory_ceiling (self) / 16;
     sodium_bin2hex (own->run_id, sizeof own->run_id, random, sizeof random);
     own->group.queued_ms = &self->queued_ms;
+    own->group.positions = self->positions;
     return true;
 }
 

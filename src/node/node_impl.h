@@ -19,6 +19,7 @@
 #include "actors/pubsub/pubsub_actor.h"
 #include "actors/rebalancer/rebalancer_actor.h"
 #include "actors/router/router_actor.h"
+#include "data/partition/log_positions.h"
 #include "storage/budgets/budgets.h"
 #include "client/transport/client_inner.h"
 #include "cluster/health/link_traffic.h"
@@ -110,6 +111,7 @@ struct zgrid_node {
     http_status_t http_status;
     journal_status_t journal_status;
     reach_t reach;
+    log_positions_t *positions; // How far the partitions' logs are known to have come
     _Atomic uint64_t queued_ms; // See committer_config_t
     uint64_t left_version; // Used by the beacon: version of the view to which the number of remaining
                            // migrations belongs

@@ -261,6 +261,7 @@ struct process {
     struct budgets *budgets; // The limits that its storage actors share; NULL: each has its own
     link_congestion_t congestion;
     _Atomic uint64_t commit_start;
+    struct log_positions *positions;
     uint64_t router_wake;
     uint64_t unanswered_since[SIM_SLOTS_MAX]; // By machine: since when its router's requests are lost, or 0
     const view_t *view; // The newest its beacon showed
@@ -675,6 +676,7 @@ const view_t *
     TOTAL (locks_granted) TOTAL (locks_passed) TOTAL (locks_expired) TOTAL (locks_refused) \
     TOTAL (locks_lost) TOTAL (locks_fenced) TOTAL (execs) \
     TOTAL (commits) TOTAL (commits_changed) TOTAL (commits_refused) TOTAL (commits_lost) \
+    TOTAL (commits_quiet) TOTAL (commits_validated) \
     TOTAL (commits_resolved) TOTAL (commits_mixed) TOTAL (commits_undecided) \
     TOTAL (parked_reads) TOTAL (parked_writes) TOTAL (parked_execs) \
     TOTAL (transacts) TOTAL (transacts_repeated) TOTAL (commits_joined) TOTAL (pipelined) \

@@ -619,6 +619,7 @@ actor_start (actor_t *self, process_t *process, uint32_t index, bool returns, co
                                 .member = process->disk != NULL,
                                 .returns = returns,
                                 .sound_to = sound_to };
+    config.positions = process->positions;
     config.jump_seed = hash_mix (hash_mix (process->sim->seed) + process->index) | 1;
     if (returns)
         memcpy (config.seed, disk_seed (process->disk), sizeof config.seed);

@@ -10,6 +10,8 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "protocol/feature.h"
+#include "router/transactions/commit_impl.h"
 #include "router/transactions/resolver.h"
 #include "sim_mixed.h"
 #include "protocol/status.h"
@@ -226,6 +228,8 @@ s_commit (s_gateway_t *self, const intent_list_t *conditions, const intent_list_
                                  .records = *records,
                                  .until = s_now (self) + 5000 };
     request.slice_bytes = side->last_serial % 3 == 0; // One condition or record each
+    if (self->process->view->level >= FEATURE_QUIET_READS)
+        request.positions = self->process->positions;
     self->commit = commit_new (&port, side->last_serial, &request, s_now (self));
     assert (self->commit);
 }
@@ -330,6 +334,9 @@ s_judge (s_gateway_t *self)
     reply_t outcome = commit_outcome (self->commit, &room);
     TRACE (sim, "gateway %" PRIu32 " -> %s", self->index, status_name ((int) outcome.status));
     self->known = false;
+    if (outcome.status == ZGRID_OK && self->commit->reads)
+        ++*(self->commit->is_quiet && !self->commit->has_conflict ? &sim->totals.commits_quiet
+                                                                  : &sim->totals.commits_validated);
     if (self->index >= S_MIXED)
         s_end_mixed (self, &outcome);
     else if (outcome.status == ZGRID_MAYBE)
@@ -506,6 +513,25 @@ s_next (s_gateway_t *self)
     s_begin (self, kind == S_CHANGE && !self->known ? S_READ : kind);
 }
 
+//  Quiet reads rely on this: no member knows a position that the primary of its epoch has yet to reach.
+static void
+s_check_positions (sim_t *sim, const process_t *knower)
+{
+    for (uint32_t slot = 0; slot < sim->plan.slots; slot++) {
+        const process_t *process = process_at (sim, slot);
+        for (uint32_t at = 0; process && at < process->actors_count; at++) {
+            const storage_t *storage = process->actors[at].storage;
+            for (uint32_t local = 0; local < storage->local_partitions; local++) {
+                const partition_t *part = &storage->partitions[local];
+                log_position_t known = log_positions_get (knower->positions, part->id);
+                if (part->role == ROLE_PRIMARY && known.epoch == part->epoch && known.sequence > part->sequence)
+                    sim_fail (sim, "commit: n%" PRIu32 " is ahead of the primary of partition %" PRIu32,
+                              knower->slot, part->id);
+            }
+        }
+    }
+}
+
 static void
 s_on_step (sim_t *sim, event_t *event)
 {
@@ -521,6 +547,7 @@ s_on_step (sim_t *sim, event_t *event)
     if (!self->process)
         s_arrive (self);
     if (self->process) {
+        s_check_positions (sim, self->process);
         resolver_turn (self->resolver, s_now (self));
         if (!self->commit && !self->open)
             s_next (self);

@@ -419,6 +419,7 @@ gateways_start (process_t *process)
     for (size_t at = 0; at < sizeof seed; at++)
         seed[at] = (uint8_t) chance_below (&process->sim->chance.redis, 256);
     self->config = s_config (process);
+    self->group.positions = process->positions;
     self->config.audience = audience_new (seed, NULL);
     assert (self->config.audience);
     process->pubsub = sim_pubsub_new (process, self->config.audience);

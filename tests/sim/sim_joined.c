@@ -335,7 +335,8 @@ s_start (s_gateway_t *self)
     committer_config_t config = { .node = process->id,
                                   .partitions = sim->plan.partitions,
                                   .index = COMMITTER_GATEWAYS_MAX + 1 + self->index, // After the router's
-                                  .start = &process->commit_start };
+                                  .start = &process->commit_start,
+                                  .positions = process->positions };
     self->process = process;
     self->committer = committer_new (&config,
                                      &(committer_port_t) { .arg = self, .ask = s_ask, .answer = s_answer });

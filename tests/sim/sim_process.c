@@ -388,6 +388,8 @@ process_start (sim_t *sim, uint32_t slot)
                       : ", with its data");
     s_start_beacon (self, !before && slot < sim->plan.slots, vote, sound_to);
     operator_configure (self);
+    self->positions = log_positions_new (sim->plan.partitions);
+    assert (self->positions);
     gateways_start (self);
     for (uint32_t at = 0; at < self->actors_count; at++)
         actor_start (&self->actors[at], self, at, vote != NULL, sound_to);

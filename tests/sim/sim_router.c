@@ -469,6 +469,7 @@ router_start (process_t *self)
                                                   .partitions = self->sim->plan.partitions,
                                                   .index = COMMITTER_GATEWAYS_MAX,
                                                   .start = &self->commit_start,
+                                                  .positions = self->positions,
                                                   .random = (uint64_t) (self->index + 1) << 32 },
                                    .value_max = 1U << 20,
                                    .routers = { self, s_is_reachable, s_hand_off } };

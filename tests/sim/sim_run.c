@@ -312,6 +312,7 @@ s_tear_down (sim_t *sim)
     for (uint32_t at = 0; at < sim->processes_count; at++) {
         if (sim->processes[at]->owns_disk)
             disk_destroy (&sim->processes[at]->disk);
+        log_positions_destroy (&sim->processes[at]->positions);
         free (sim->processes[at]);
     }
     free (sim->processes);

@@ -85,6 +85,7 @@ quiet_tear_down (sim_t *sim)
 {
     for (uint32_t at = 0; at < sim->processes_count; at++) {
         process_destroy (sim->processes[at]);
+        log_positions_destroy (&sim->processes[at]->positions);
         free (sim->processes[at]);
     }
     free (sim->processes);

@@ -148,6 +148,7 @@ CORE_TESTS += tests/unit/data/journal_files/check_journal_shrink
 CORE_TESTS += tests/unit/data/journal_files/check_journal_table
 
 CORE_TESTS += tests/unit/data/partition/check_dedup
+CORE_TESTS += tests/unit/data/partition/check_log_positions
 CORE_TESTS += tests/unit/data/partition/check_read_guard
 CORE_TESTS += tests/unit/data/partition/check_replica_state
 CORE_TESTS += tests/unit/data/partition/check_session_id
@@ -280,6 +281,7 @@ CORE_TESTS += tests/unit/storage/check_table_limits
 CORE_TESTS += tests/unit/router/transactions/check_commit
 CORE_TESTS += tests/unit/router/transactions/check_commit_receive
 CORE_TESTS += tests/unit/router/transactions/check_committer
+CORE_TESTS += tests/unit/router/transactions/check_quiet_reads
 CORE_TESTS += tests/unit/router/transactions/check_contention
 
 CORE_TESTS += tests/unit/router/clients/check_backpressure

@@ -58,6 +58,7 @@ typedef struct {
     const char *pubsub_inproc; // The pubsub actor's `inproc`; NULL: there is none
     const char *beacon_inproc; // The beacon's ROUTER "inner"; may be bound later
     _Atomic uint64_t *queued_ms; // See committer_config_t
+    struct log_positions *positions; // The same
     reach_t *reach;            // Updated by the first router; NULL: not needed
     const node_info_t *info;   // Name, version, started; copied
     log_fn_t logger;             // Writes to the log

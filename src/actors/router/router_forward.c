@@ -311,6 +311,7 @@ s_make_transact (router_t *self, const router_actor_args_t *given)
                        .index = COMMITTER_GATEWAYS_MAX + given->index,
                        .start = gateways ? &gateways->start : &given->directory->commit_start,
                        .queued_ms = given->queued_ms,
+                       .positions = given->positions,
                        .locks = gateways ? &gateways->locks : NULL,
                        .locks_linger = gateways ? given->gateway->config.deadline : 0 },
         .value_max = given->value_max,

@@ -13,6 +13,7 @@ enum {
     FEATURE_QUEUE_EXPIRY = 8, // Leases and schedules expire with their queue
     FEATURE_QUEUE_MOVES = 8, // A gateway moves leased jobs, and marks writes that keep a queue's jobs
     FEATURE_REPLICA_FLOOR = 8, // The view fields `floor` and `floor_wanted`
+    FEATURE_QUIET_READS = 8, // PROBE
     FEATURE_MIRRORED_MAPS = 8, // The map setting `mirrored`, and the option `mirror`
     FEATURE_READ_QUORUM = 8, // CONFIRM and CONFIRMED; reads are confirmed by default
 };

@@ -322,6 +322,7 @@ commits_new (const gateway_config_t *config, const gateway_port_t *functions, up
                                   .index = functions->index,
                                   .start = &functions->group->start,
                                   .queued_ms = functions->group->queued_ms,
+                                  .positions = functions->group->positions,
                                   .locks = functions->visit ? &functions->group->locks : NULL,
                                   .locks_linger = config->deadline };
     memcpy (&wanted.random, config->seed, sizeof wanted.random);

@@ -42,6 +42,7 @@ typedef struct {
     _Atomic uint64_t log_second, log_lines;     // Lines of redis.log in that second
     _Atomic uint32_t tickets, tickets_by_key[4096]; // Of blocked clients (blocking.h)
     _Atomic uint64_t *queued_ms;                // See committer_config_t
+    log_positions_t *positions;                 // The same
     committer_locks_t locks;
     working_memory_t working_memory;
     subscriptions_totals_t subscriptions;

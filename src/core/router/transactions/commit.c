@@ -29,7 +29,7 @@
 //  These states need no intents:
 //      EXECUTING    The only part checks its conditions and executes its records in one step.
 //      PROBING      A read-only transaction reads its keys together with their versions.
-//      VALIDATING   It checks that none of those versions has changed.
+//      VALIDATING   It checks that none of those versions has changed, unless all keys were quiet.
 //      SCREENING    The parts report whether they would fail, and change nothing.
 //      CLAIMING     The records are claims, which go to one partition after another.
 //  SPDX-License-Identifier: MPL-2.0
@@ -176,7 +176,7 @@ s_next_state (const commit_t *self, uint64_t now)
                 return COMMIT_OVER;
             if (self->has_conflict)
                 return s_may_reread (self, now) ? COMMIT_PROBING : COMMIT_PREPARING;
-            return self->state == COMMIT_PROBING ? COMMIT_VALIDATING : COMMIT_OVER;
+            return self->state == COMMIT_PROBING && !self->is_quiet ? COMMIT_VALIDATING : COMMIT_OVER;
         case COMMIT_SCREENING:
             if (self->status == ZGRID_EXISTS) // The session has an outcome, which RECORDING will return
                 return COMMIT_RECORDING;
@@ -229,8 +229,9 @@ s_leave (commit_t *self, commit_state_t next, uint64_t now)
                 s_abandon (self);
             }
             break;
-        case COMMIT_VALIDATING: // Everything that was read held at the instant between the two rounds
-            if (commit_is_unopposed (self))
+        case COMMIT_PROBING:
+        case COMMIT_VALIDATING: // Everything that was read held when the last round began
+            if (next == COMMIT_OVER && commit_is_unopposed (self))
                 commit_set_decision (self, DECISION_COMMITTED);
             break;
         case COMMIT_SCREENING: // If the session's outcome has vanished meanwhile, this is recorded instead
@@ -293,6 +294,7 @@ s_copy_request (commit_t *self, const commit_request_t *request, uint64_t now)
     self->ticket = request->ticket;
     self->is_native = request->is_native;
     self->contended_until = request->contended_until;
+    self->positions = request->options ? nullptr : request->positions; // A PROBE takes no options
     self->status = request->is_stale ? ZGRID_MISMATCH : ZGRID_OK;
 }
 

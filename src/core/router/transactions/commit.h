@@ -20,6 +20,7 @@
 
 #include "data/partition/intent.h"
 #include "data/partition/dedup.h"
+#include "data/partition/log_positions.h"
 
 #define COMMIT_PARTS_MAX 65535
 //  Records with this ID are SEQUENCE. A commit with `parts` returns their values, joined as its own value.
@@ -83,6 +84,7 @@ typedef struct {
     uint32_t largest_min_sync; // Of that view
     //  By partition, until when it expects conflicts there. It updates this array, which may be NULL.
     uint64_t *contended_until;
+    log_positions_t *positions; // For quiet_reads.h; NULL: a read always takes two rounds
 } commit_request_t;
 
 //  Starts a transaction, and copies the request. serial: another number each time. NULL: out of memory, or

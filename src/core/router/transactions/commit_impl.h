@@ -61,6 +61,7 @@ struct commit {
     option_set_t options;
     uint64_t fence, ticket;
     uint64_t *contended_until;
+    log_positions_t *positions;
     buf_t strictest_map; // The written map with the largest min_sync; empty if that is 1
     bool is_home_strictest; // A record of the home names that map
 
@@ -78,6 +79,7 @@ struct commit {
     uint32_t next_contended; // The contended parts before this one have been asked to prepare
     uint32_t retries;        // How often it has released its parts in order to prepare them again
     uint32_t reads;          // How often it has entered PROBING
+    bool is_quiet;           // No key that it has read has changed since PROBING began
     bool has_conflict;       // Since PREPARING or PROBING began, it has found a key locked or changed
     commit_part_t *claimed;  // The part that has met another transaction's claim, or NULL
     bool was_screened;       // It has been in SCREENING

@@ -30,6 +30,7 @@ typedef struct {
     mp_reader_t reader; // Of the replies
     buf_t probes;       // See commit_probes.h
     uint32_t probes_count;
+    log_position_t known; // See quiet_reads.h
 } commit_part_t;
 
 typedef struct commit_parts {

@@ -16,6 +16,7 @@
 #include "protocol/status.h"
 #include "commit_probes.h"
 #include "commit_send.h"
+#include "quiet_reads.h"
 
 #define S_CONTENDED_MS 1000 // For this long after a conflict, transactions expect more in that partition
 
@@ -241,7 +242,9 @@ void
 commit_receive_read (commit_t *self, commit_part_t *part, const reply_t *reply, uint64_t now)
 {
     bool is_probing = self->state == COMMIT_PROBING;
-    if (reply->status == ZGRID_OK)
+    if (reply->status == ZGRID_OK && is_probing && self->positions)
+        self->has_conflict = self->has_conflict || !quiet_reads_accept (self, part, reply);
+    else if (reply->status == ZGRID_OK)
         self->has_conflict = self->has_conflict || (is_probing && !commit_probes_accept (part, reply));
     else if (reply->status == ZGRID_MISMATCH && !is_probing && part->probes_count)
         self->has_conflict = true;

@@ -17,6 +17,7 @@
 #include "protocol/status.h"
 #include "data/partition/outcome.h"
 #include "commit_probes.h"
+#include "quiet_reads.h"
 
 #define S_SLICES_IN_FLIGHT 4 // More would make other requests wait behind them
 #define S_FEW_PARTS 3        // With at most this many parts, the first retry waits for every part
@@ -494,7 +495,10 @@ commit_send_more_reads (commit_t *self)
 {
     while (s_may_send_more (self) && commit_is_unopposed (self)) {
         commit_part_t *part = &self->parts.items[self->next_part++];
-        if (!(self->state == COMMIT_PROBING ? s_probe_part (self, part) : s_validate_part (self, part)))
+        bool is_sent = self->positions                 ? quiet_reads_send (self, part)
+                       : self->state == COMMIT_PROBING ? s_probe_part (self, part)
+                                                       : s_validate_part (self, part);
+        if (!is_sent)
             self->status = ZGRID_NOMEM;
     }
 }
@@ -504,7 +508,10 @@ void
 commit_send_probe (commit_t *self, uint64_t now)
 {
     assert (!self->parts.writes);
-    commit_name_intents (self);
+    if (self->positions)
+        quiet_reads_begin (self);
+    else
+        commit_name_intents (self);
     self->reads++;
     self->has_conflict = false;
     self->next_part = 0;

@@ -6,6 +6,7 @@
 
 #include "base/fault_rules.h"
 #include "base/mem.h"
+#include "protocol/feature.h"
 #include "protocol/status.h"
 #include "base/timer_heap.h"
 #include "data/partition/outcome.h"
@@ -263,6 +264,8 @@ s_begin (run_t *run, uint64_t now)
     //  Ticket 0 asks the primaries to report claims. A series of claims must not use up all of its time.
     if (request.is_native && now < run->defers_until)
         request.options |= OPT_ticket;
+    if (!self->view || self->view->level >= FEATURE_QUIET_READS)
+        request.positions = self->config.positions;
     request.view = self->view;
     request.largest_min_sync = self->largest_min_sync;
     for (run_t *member = run; member; member = member->next_joined) {
@@ -542,7 +545,7 @@ committer_submit (committer_t *self, const committer_job_t *job, uint64_t now)
     }
     if (!s_is_likely_loser (self, &run->job.request))
         run_enqueue (run);
-    bool waits = run->blocked && job->queues;
+    bool waits = run->blocked && run->job.queues;
     bool needs_copy = job->request.is_native || (waits && !job->request.parts);
     bool has_lists = !needs_copy || s_copy_lists (run);
     if (has_lists && !waits)

@@ -32,6 +32,7 @@ typedef struct {
     committer_locks_t *locks; // Shared by the node's committers; NULL: nobody needs them
     uint64_t locks_linger;    // How long a key stays in `locks`, because refusals may still be on their way
     _Atomic uint64_t *queued_ms; // The node's total of the time that transactions have queued; may be NULL
+    log_positions_t *positions;  // Shared by the node; NULL: reads always take two rounds
     uint64_t last_number; // Numbering continues after this; only tests set it
 } committer_config_t;
 

@@ -48,6 +48,7 @@ struct run {
     uint64_t queued_at; // 0 once its wait has been counted
     uint64_t defers_until; // A native transaction ignores claims after this time
     bool answered;
+    bool writes; // Valid once it has been queued
     bool is_yielding;   // Its commit gives up after a conflict, so that it can move to another router
     uint8_t yields;     // How often that has happened
     uint8_t suspicions; // How often it was screened because a commit had failed

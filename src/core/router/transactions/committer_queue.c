@@ -52,6 +52,7 @@ s_enqueue_record (run_t *run, const request_t *record)
 {
     bytes_t keys[2];
     bool replaces = record->op == OP_PUT || record->op == OP_DEL;
+    run->writes = run->writes || op_info (record->op)->writes;
     for (uint32_t at = intent_keys_of (record, keys); at--;)
         s_enqueue_key (run, keys[at], USE_CHANGE | (replaces ? USE_EXCLUSIVE : 0));
     if (record->op == OP_CLAIM)
@@ -73,6 +74,26 @@ s_enqueue_lists (run_t *run, bytes_t conditions, bytes_t records)
         s_enqueue_record (run, &record);
 }
 
+//  A large run has not been looked through to its end.
+static bool
+s_only_reads (const run_t *run)
+{
+    return !run->writes && run->count < RUN_PLACES_MAX;
+}
+
+//  Reads do not disturb each other, so waiting would only add a round. A read still waits behind a queued
+//  write, which therefore cannot starve.
+static bool
+s_may_read_at_once (const run_t *run)
+{
+    if (!s_only_reads (run))
+        return false;
+    for (const place_t *place = run->places; place < run->places + run->count; place++)
+        if (place->previous && !(place->previous->run->commit && s_only_reads (place->previous->run)))
+            return false;
+    return true;
+}
+
 void
 run_enqueue (run_t *run)
 {
@@ -86,6 +107,8 @@ run_enqueue (run_t *run)
     for (uint32_t at = 0; parts && at < parts->count; at++)
         s_enqueue_lists (run, buf_bytes (&parts->items[at].conditions),
                          buf_bytes (&parts->items[at].records));
+    if (run->blocked && s_may_read_at_once (run))
+        run->job.queues = false;
     run->committer->large_runs += run->count >= RUN_PLACES_MAX;
     if (run->count >= RUN_PLACES_MAX && run->committer->config.locks) {
         run->committer->config.locks->large_runs++;

@@ -73,6 +73,7 @@ typedef struct {
     //  storage_restored
     const uint64_t *sound_to;
     _Atomic uint64_t *node_barrier; // The latest barrier's ID, shared by the node's actors; may be NULL
+    struct log_positions *positions; // Shared by the node, and updated from its replicas; may be NULL
     const struct regex_port *regex; // scan_filter.h; NULL: SCAN knows no regular expressions. Lives as long
     uint8_t seed[HASH_SEED_SIZE];   // Until a view has the cluster's
     //  Statistics beside stat.def (op_stats.h); NULL: none. Copied

@@ -203,7 +203,7 @@ exec_check_place (op_context_t *call, const request_t *request)
         return true;
     if (view_map (view, request->map)->mode == MAP_AP)
         return s_refuse (call, ZGRID_NOT_IN_AP_MODE, "a map in ap mode has no transactions");
-    if (min_sync_is_met (self, call->partition, request->map))
+    if (call->request->op == OP_PROBE || min_sync_is_met (self, call->partition, request->map))
         return true;
     call->is_below_min_sync = true;
     return call->decided || call_refuse_min_sync (call, request->map);
@@ -230,6 +230,8 @@ s_check_record (op_context_t *call, const request_t *request)
     bool is_ack = request->op == OP_ACK && bytes_equal (call->request->map, intent_map ()); // From TRANSACT
     if (!op_has_trait (request->op, TRAITS_IN_EXEC) && !is_ack)
         return s_refuse (call, ZGRID_MALFORMED, "EXEC may contain only single-key operations on entries");
+    if (call->request->op == OP_PROBE && (op_info (request->op)->writes || op_has_trait (request->op, TRAIT_GUARD)))
+        return s_refuse (call, ZGRID_MALFORMED, "PROBE may contain only reads");
     if (!request->has_key)
         return s_refuse (call, ZGRID_MALFORMED, "the key is missing");
     if (request->value.kind == VALUE_ATTACHED)
@@ -505,7 +507,8 @@ s_reply (const s_exec_t *self, const buf_t *replies, uint64_t result)
     } else if (self->brief)
         call_answer (call, ZGRID_OK, value_int ((int64_t) (result & INT64_MAX)), 0);
     else {
-        wire_reply_array (call->out, call->request->id, self->records, buf_bytes (replies), NULL);
+        uint32_t count = self->records + (self->asked->op == OP_PROBE);
+        wire_reply_array (call->out, call->request->id, count, buf_bytes (replies), NULL);
         call->status = ZGRID_OK;
     }
 }
@@ -519,7 +522,9 @@ s_apply (s_exec_t *self, uint64_t result)
     call_lock_readers (call);
     write_set_begin (call);
     call->logs_values = !self->needs_room;
-    if (s_run (self, &replies))
+    if (s_run (self, &replies)
+        && (self->asked->op != OP_PROBE
+            || probe_add_versions (call, self->items, self->conditions, self->records, &replies)))
         s_reply (self, &replies, result);
     if (self->ends && call->storage->histories.count)
         call->storage->histories.transaction = intent_transaction (self->items[self->conditions].request.key);
@@ -634,6 +639,8 @@ s_access (s_exec_t *self)
     //  Its keys are locked already, so the blocked clients are the ones who wait.
     if (call->decided || self->reservation.size || self->is_slice)
         access.exempt |= KEY_AWAITED;
+    if (LEFT_OUT (quiet_locks) && self->asked->op == OP_PROBE && self->records)
+        access.exempt |= KEY_LOCKED;
     //  It has to see its keys as they were when it was prepared, even if they have expired since.
     if (call->decided && !LEFT_OUT (intent_expiry))
         access.exempt |= KEY_EXPIRED;

@@ -23,7 +23,7 @@ write_counts_as_access (unsigned op, option_set_t given)
 //  op_exec.c: checks that another map and key belong to the call's partition. False: replied.
 bool
 exec_check_place (op_context_t *call, const request_t *request);
-//  Executes EXEC or PREVIEW, after call_admit.
+//  Executes EXEC, PREVIEW or PROBE, after call_admit.
 void
 exec_operation (op_context_t *call, op_fn *const handlers[OP_LIMIT]);
 
@@ -66,6 +66,12 @@ call_check_outcome (op_context_t *call);
 //  Reserves memory for the results, because they are stored when the write set can no longer be rolled back.
 bool
 call_reserve_outcomes (op_context_t *call, const exec_item_t *records, uint32_t count);
+
+//  op_probe.c: appends the last item of the reply to a PROBE. `items` has the conditions, and then the
+//  records. Returns false after refusing the request.
+[[nodiscard]] bool
+probe_add_versions (op_context_t *call, const exec_item_t *items, uint32_t conditions, uint32_t records,
+                    buf_t *replies);
 
 //  exec_room.c: makes room for everything that a transaction will store, before any of it is executed.
 //  Adds the estimated growth to *promise. Changes call->request.

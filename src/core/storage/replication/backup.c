@@ -149,6 +149,7 @@ s_follow (storage_t *self, partition_t *part, const new_epoch_msg_t *message, ui
     if (message->commit > follower->commit)
         follower->commit = message->commit;
     replica_apply (self, part, follower->commit, now);
+    replica_share_position (self, part);
     replica_reply (self, part, PEER_MESSAGE (NEW_EPOCH_ACK, .last = replica_kept (self, part)));
 }
 

@@ -2,6 +2,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "replica.h"
 
+#include "data/partition/log_positions.h"
 #include "storage/commit/intents.h"
 
 #define S_REPEATS_MAX 256 // Repeated requests of a storage actor for each `resend` interval
@@ -21,6 +22,18 @@ replica_share (storage_t *self, partition_t *part)
         read_guard_serve (part->shared, self->cluster.generation, part->commit, part->removed);
     else
         read_guard_serve (part->shared, self->cluster.generation, SHARED_COMMIT_ALL, 0);
+}
+
+//  A restore stores entries with old versions, which a position from its beginning would make look quiet. Of
+//  a backup's log, only the entries up to `matched` are known to be the primary's.
+void
+replica_share_position (const storage_t *self, const partition_t *part)
+{
+    bool follows = part->role == ROLE_BACKUP && HOLDS (quiet_follows, replica_follows_epoch (part));
+    if (!self->config.positions || self->cluster.restoring || !(follows || replica_serves (self, part)))
+        return;
+    log_positions_note (self->config.positions, part->id,
+                        (log_position_t) { part->epoch, follows ? part->follower.matched : part->sequence });
 }
 
 //  After a full restart, every partition asks at once. Thousands of repeats would crowd out the heartbeats.

@@ -264,8 +264,11 @@ storage_flush (storage_t *self, uint64_t now)
     self->logs.gathered_much = false;
     if (count && self->replication->replicate_at > now + self->config.resend)
         self->replication->replicate_at = now + self->config.resend; // What is sent now may have to be resent
-    for (uint32_t at = 0; at < count; at++)
-        self->partitions[self->logs.dirty[at]].dirty = false;
+    for (uint32_t at = 0; at < count; at++) {
+        partition_t *part = &self->partitions[self->logs.dirty[at]];
+        part->dirty = false;
+        replica_share_position (self, part);
+    }
     if (self->config.durable && count)
         replica_write (self, self->logs.dirty, count);
     read_quorum_ask (self, now);
