@@ -57,7 +57,7 @@ JAVA_CONSTANTS = Table(JAVA + "Status.java", "status constants", r"final class S
 
 #  Each table comes with the operations that it could contain, but leaves out. A client sends an operation that is
 #  missing from its reads like a write, which is always safe.
-RARE_READS = {"WITH", "CHANGES", "POLL", "BACKUP", "BARRIER", "VERIFY", "CLAIM", "RENEW"}
+RARE_READS = {"WITH", "CHANGES", "POLL", "BACKUP", "BARRIER", "VERIFY", "CLAIM", "RENEW", "PROBE"}
 READS = {
     variable("python/zgrid/_plans.py", "READS"): RARE_READS | {"WAIT", "HELD"},
     variable("go/grid.go", "readOps"): RARE_READS | {"HELD"},

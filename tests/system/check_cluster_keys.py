@@ -255,7 +255,7 @@ def check_operations(cluster, lacking):
         before = [reply[1:4] for reply in admin.batch(state)]
         for lacks, file in lacking.items():
             needing = [(name, scope) for name, scope, rights in operations() if lacks in rights]
-            values = {"PREVIEW": [[], [[1, "GET", "default", "k"]]]}
+            values = dict.fromkeys(("PREVIEW", "PROBE"), [[], [[1, "GET", "default", "k"]]])
             requests = [(name, "default", "k", values.get(name, "1")) for name, _ in needing]
             requests += [("EXEC", "own", "k", [[], [[1, "DEL", "own", "k"], [2, name, "default", "k", "1"]]])
                          for name, scope in needing if scope == "KEY" and name not in values]

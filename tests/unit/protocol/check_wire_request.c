@@ -274,7 +274,7 @@ TEST (no_write_ignores_a_condition_on_the_stored_value)
             const char *why = NULL;
             if (!op_options_check (op, &options, &why)) {
                 bool guards_writes = op == OP_WITH || op == OP_HELD || op == OP_PREVIEW || op == OP_CLAIM
-                                     || op == OP_RENEW;
+                                     || op == OP_RENEW || op == OP_PROBE;
                 ck_assert (op_info (op)->writes || guards_writes);
                 ck_assert (strstr (why, op_info (op)->name) && strstr (why, option_name (bit)));
                 continue;

@@ -1,10 +1,10 @@
 //  check_quiet_reads: a read of several partitions takes one round exactly if its keys are quiet.
 //  SPDX-License-Identifier: MPL-2.0
 #include "router/transactions/committer.h"
-#include "lib/inspect.h"
 #include "lib/rig.h"
 #include "lib/test.h"
 #include "protocol/slot.h"
+#include "storage/maps/storage_state.h"
 
 constexpr uint32_t S_PARTITIONS = 8;
 constexpr uint32_t S_QUEUE = 16;
