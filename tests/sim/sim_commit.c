@@ -15,6 +15,7 @@
 #include "router/transactions/resolver.h"
 #include "sim_mixed.h"
 #include "protocol/status.h"
+#include "storage/maps/storage_state.h"
 
 #define S_GATEWAYS SERIAL_CLIENTS
 #define S_MIXED 4          // Gateways from this one on run the mixed workload
@@ -524,7 +525,8 @@ s_check_positions (sim_t *sim, const process_t *knower)
             for (uint32_t local = 0; local < storage->local_partitions; local++) {
                 const partition_t *part = &storage->partitions[local];
                 log_position_t known = log_positions_get (knower->positions, part->id);
-                if (part->role == ROLE_PRIMARY && known.epoch == part->epoch && known.sequence > part->sequence)
+                if (part->role == ROLE_PRIMARY && known.epoch == part->epoch
+                    && known.sequence > part->sequence)
                     sim_fail (sim, "commit: n%" PRIu32 " is ahead of the primary of partition %" PRIu32,
                               knower->slot, part->id);
             }

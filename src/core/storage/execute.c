@@ -68,6 +68,29 @@ typedef struct {
 //  ------------------------------------------------------------------------------------------------
 //  Executing
 
+//  The records of EXEC or PROBE.
+static mp_reader_t
+s_parts_of (const request_t *request)
+{
+    mp_reader_t reader = mp_of (request->value.bytes);
+    uint32_t parts, conditions, records;
+    bool valid = request->value.kind == VALUE_TREE && mp_array (&reader, &parts)
+                 && mp_array (&reader, &conditions);
+    for (uint32_t at = 0; valid && at < conditions; at++)
+        valid = mp_skip (&reader);
+    return valid && mp_array (&reader, &records) ? reader : mp_of (bytes_of (NULL, 0));
+}
+
+//  The key of a PROBE only leads to its partition, so its first record stands for it. Usually that is its only one.
+static const request_t *
+s_subject (const request_t *request, request_t *first)
+{
+    if (request->op != OP_PROBE)
+        return request;
+    mp_reader_t records = s_parts_of (request);
+    return wire_next_request (&records, first) == WIRE_RECORD && !first->faulty ? first : request;
+}
+
 //  Finds map, partition and store, and prefetches the bucket.
 static void
 s_prepare (storage_t *self, s_item_t *item)
@@ -79,6 +102,8 @@ s_prepare (storage_t *self, s_item_t *item)
         return;
     uint32_t slot = slot_of_key (request->key);
     item->partition = slot_partition (slot, self->config.partitions);
+    request_t first;
+    request = s_subject (request, &first);
     item->hash = hash_key (&self->secret, request->key);
     if (item->partition % self->config.actors != self->config.index)
         return;
@@ -375,7 +400,10 @@ s_sample (storage_t *self, const s_item_t *item, uint64_t now)
         || op_info (request->op)->routing != ROUTING_KEY || op_has_trait (request->op, TRAIT_ARCHIVE)
         || request->op == OP_RUN)
         return;
-    storage_sample_key (self, request->map, request->key, op_info (request->op)->writes, now);
+    request_t first;
+    request = s_subject (request, &first);
+    if (request->op != OP_PROBE)
+        storage_sample_key (self, request->map, request->key, op_info (request->op)->writes, now);
 }
 
 //  Time is measured for groups, not records: the largest record represents the group.
@@ -569,19 +597,6 @@ storage_refuse (storage_t *self, request_batch_t *batch, buf_t *out, unsigned st
 //  ------------------------------------------------------------------------------------------------
 //  Large entries
 
-//  The records of EXEC.
-static mp_reader_t
-s_parts_of (const request_t *request)
-{
-    mp_reader_t reader = mp_of (request->value.bytes);
-    uint32_t parts, conditions, records;
-    bool valid = request->value.kind == VALUE_TREE && mp_array (&reader, &parts)
-                 && mp_array (&reader, &conditions);
-    for (uint32_t at = 0; valid && at < conditions; at++)
-        valid = mp_skip (&reader);
-    return valid && mp_array (&reader, &records) ? reader : mp_of (bytes_of (NULL, 0));
-}
-
 static bool
 s_is_large (storage_t *self, const request_t *request)
 {
@@ -601,7 +616,7 @@ storage_is_slow_for (storage_t *self, const request_t *request)
         return true;
     if (slab_large_blocks (self->pool.heap) == 0)
         return false;
-    if (request->op != OP_EXEC)
+    if (request->op != OP_EXEC && request->op != OP_PROBE)
         return s_is_large (self, request);
     mp_reader_t parts = s_parts_of (request);
     while (wire_next_request (&parts, &part) == WIRE_RECORD)

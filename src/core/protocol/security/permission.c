@@ -230,7 +230,8 @@ permission_check_options (const user_t *user, const request_t *request, const op
         rights |= RIGHT_MONITOR;
     if (request->op == OP_EXEC || request->op == OP_TRANSACT)
         return s_check_exec (user, request, options->given & OPT_fence, denial);
-    if ((request->op == OP_PREVIEW || request->op == OP_PROBE) && !s_check_exec (user, request, false, denial))
+    if ((request->op == OP_PREVIEW || request->op == OP_PROBE)
+        && !s_check_exec (user, request, false, denial))
         return false;
     if ((options->given & OPT_into)
         && (!permission_has (user, RIGHT_WRITE, options->into, denial)

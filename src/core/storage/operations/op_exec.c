@@ -230,7 +230,8 @@ s_check_record (op_context_t *call, const request_t *request)
     bool is_ack = request->op == OP_ACK && bytes_equal (call->request->map, intent_map ()); // From TRANSACT
     if (!op_has_trait (request->op, TRAITS_IN_EXEC) && !is_ack)
         return s_refuse (call, ZGRID_MALFORMED, "EXEC may contain only single-key operations on entries");
-    if (call->request->op == OP_PROBE && (op_info (request->op)->writes || op_has_trait (request->op, TRAIT_GUARD)))
+    if (call->request->op == OP_PROBE
+        && (op_info (request->op)->writes || op_has_trait (request->op, TRAIT_GUARD)))
         return s_refuse (call, ZGRID_MALFORMED, "PROBE may contain only reads");
     if (!request->has_key)
         return s_refuse (call, ZGRID_MALFORMED, "the key is missing");

@@ -41,7 +41,8 @@ s_knows (int member, uint64_t epoch, uint64_t sequence)
 static void
 s_put (uint64_t id)
 {
-    copies_ask (&s_copies, 0, &(copies_ask_t) { .op = OP_PUT, .map = "m", .key = "k", .value = "v", .id = id });
+    copies_ask (&s_copies, 0,
+                &(copies_ask_t) { .op = OP_PUT, .map = "m", .key = "k", .value = "v", .id = id });
     copies_pump (&s_copies);
 }
 

@@ -75,7 +75,8 @@ TEST (every_operation_needs_its_rights)
                        "%s writes", op_info (op)->name);
         const value_t empty_lists = { .kind = VALUE_TREE, .bytes = bytes_str ("\x92\x90\x90") };
         if (op != OP_EXEC && op != OP_TRANSACT)
-            s_needs (op_info (op)->rights, (op_t) op, op_has_trait (op, TRAIT_RECORDS) ? &empty_lists : NULL, NULL);
+            s_needs (op_info (op)->rights, (op_t) op, op_has_trait (op, TRAIT_RECORDS) ? &empty_lists : NULL,
+                     NULL);
     }
 }
 

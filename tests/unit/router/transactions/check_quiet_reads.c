@@ -63,7 +63,8 @@ s_set_up (void)
     rig_open (&s_rig, 1, S_PARTITIONS);
     s_positions = log_positions_new (S_PARTITIONS);
     s_committer = committer_new (
-        &(committer_config_t) { .node = 1, .partitions = S_PARTITIONS, .start = &start, .positions = s_positions },
+        &(committer_config_t) {
+            .node = 1, .partitions = S_PARTITIONS, .start = &start, .positions = s_positions },
         &(committer_port_t) { .ask = s_ask, .answer = s_answer });
     s_count = s_probes = s_answers = 0;
     s_put ("a", "1");
@@ -153,7 +154,8 @@ static void
 s_learn_positions (void)
 {
     for (uint32_t id = 0; id < S_PARTITIONS; id++)
-        log_positions_note (s_positions, id, (log_position_t) { 0, s_rig.storage[0]->partitions[id].sequence });
+        log_positions_note (s_positions, id,
+                            (log_position_t) { 0, s_rig.storage[0]->partitions[id].sequence });
 }
 
 TEST_CASE ("quiet reads", .setup = s_set_up, .teardown = s_tear_down, .timeout = TEST_TIMEOUT);
