@@ -11,7 +11,7 @@ import time
 import zmq
 from cluster import check, main, rounds, wait
 from storage import Disk, Site
-from zgp import BUSY, MAYBE, MISMATCH, OK, TIMEOUT, TRYAGAIN, UNAVAILABLE, Peer, body
+from zgp import BUSY, MAYBE, MISMATCH, OK, TIMEOUT, TRYAGAIN, UNAVAILABLE, Peer, body, partition_of
 
 MAP = "counts"
 NO_GATEWAY = {"gateway.shared": "false"}
@@ -120,6 +120,26 @@ def check_key_events(site):
         wait("the key events of a transaction", both_came, 30)
 
 
+def check_quiet_reads(site):
+    """A member learns from its own replicas that keys are quiet, so it reads them in one round the first time."""
+    def probes():
+        tables = [node.ask(10, "STATS", "operations").value for node in site.living]
+        return sum(row["records"] for table in tables for row in table["rows"] if row["op"] == "PROBE")
+
+    def takes_one_round():
+        reader, writer = site.living[:2]
+        table = site.newest()["table"]
+        held = {partition_of(key, len(table)): key for key in (b"%d" % number for number in range(100))}
+        keys = [key for partition, key in held.items() if reader.name in table[partition][3]]
+        with Peer(site.context, writer.endpoint, 30) as writing, Peer(site.context, reader.endpoint, 30) as reading:
+            writing.batch([("PUT", "quiet", key, b"1") for key in keys])
+            before = probes()
+            reply = reading.ask("TRANSACT", None, None, [[], [[1, "GET", "quiet", key] for key in keys]])
+        return reply.status == OK and probes() - before == len(keys)
+
+    wait("a read in one round", takes_one_round, 30)  # A migration or a resent request spoils a try
+
+
 def scenario():
     def kill_member(workers):
         name = random.choice(site.names)
@@ -135,6 +155,7 @@ def scenario():
         site.begin_all()
         site.wait_safe(3)
         check_key_events(site)
+        check_quiet_reads(site)
         commits = survive(site, kill_member)
     with Disk(sets=NO_GATEWAY) as disk:
         disk.begin()

@@ -119,6 +119,10 @@ TEST_LOOP (the_floor_rejects_writes_to_every_map_but_not_reads, 0, 2)
     ck_assert_int_eq (s_step (S_PREPARE, "lax"), ZGRID_UNAVAILABLE);
     ck_assert_int_eq (s_ask ((copies_ask_t) { .op = OP_GET, .map = "lax", .id = 9 }), ZGRID_OK);
     ck_assert_str_eq (s_copies.replies[0].text, "1");
+    const bytes_t one_get = bytes_str ("\x92\x90\x91\x94\x01\xa3GET\xa3lax\xa1k");
+    ck_assert_int_eq (
+        s_ask ((copies_ask_t) { .op = OP_PROBE, .map = WIRE_INTENT_MAP, .id = 10, .tree = one_get }),
+        ZGRID_OK);
 }
 
 TEST (a_waiting_write_is_not_acknowledged_below_the_floor)
