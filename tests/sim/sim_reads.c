@@ -5,7 +5,9 @@
 #include <assert.h>
 #include <stdio.h>
 
+#include "base/mem.h"
 #include "storage/replication/replica.h"
+#include "sim_tool.h"
 
 static constexpr uint64_t S_ROUND_TRIP = 20000; // Microseconds, with room to spare
 
@@ -127,4 +129,103 @@ scenario_read_heartbeat (sim_t *sim, char *why, size_t size)
     (void) storage_replicate (storage, now);
     if (s_is_answered (process, question))
         snprintf (why, size, "a heartbeat that may be older than a read confirms it");
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Reads of several partitions
+
+//  Executes a request at the primary in the newest view. Leaves its reply in `out`, even if that has to wait.
+static void
+s_execute (sim_t *sim, uint32_t partition, bytes_t record, buf_t *out)
+{
+    process_t *primary = process_of (sim, check_newest (sim)->parts[partition].primary);
+    request_batch_t batch = { .reader = mp_of (record), .moment = { .now = process_local (primary) } };
+    buf_reset (out);
+    (void) storage_batch (primary->actors[0].storage, &batch, out, SIZE_MAX);
+    storage_flush (primary->actors[0].storage, batch.moment.now);
+}
+
+static void
+s_add_record (sim_t *sim, op_t op, uint32_t partition, buf_t *out)
+{
+    char text[TOOL_KEY_MAX];
+    tool_key (sim, "read", partition, text);
+    const bytes_t key = bytes_str (text);
+    wire_request (out, 1, op, bytes_str ("map"), &key, nullptr, nullptr);
+}
+
+static void
+s_increment (sim_t *sim, uint32_t partition)
+{
+    buf_t record = BUF_INIT, out = BUF_INIT;
+    s_add_record (sim, OP_INCR, partition, &record);
+    s_execute (sim, partition, buf_bytes (&record), &out);
+    buf_clear (&record);
+    buf_clear (&out);
+}
+
+//  `arg` has a buffer for each part.
+static bool
+s_keep_ask (void *arg, const commit_ask_t *ask, uint32_t mark)
+{
+    buf_t *record = (buf_t *) arg + mark;
+    buf_reset (record);
+    wire_request (record, 1, ask->op, intent_map (), &ask->key, &ask->value, ask->options);
+    return true;
+}
+
+static void
+s_answer_part (sim_t *sim, commit_t *commit, uint32_t partition, const buf_t *asks, uint32_t mark)
+{
+    buf_t out = BUF_INIT;
+    reply_t reply;
+    s_execute (sim, partition, buf_bytes (&asks[mark]), &out);
+    mp_reader_t reader = mp_of (buf_bytes (&out));
+    if (wire_next_reply (&reader, &reply) != WIRE_RECORD || reply.status != ZGRID_OK)
+        sim_fail (sim, "a probe has failed");
+    else
+        commit_reply (commit, &reply, mark, 0);
+    buf_clear (&out);
+}
+
+void
+scenario_reused_numbers (sim_t *sim, char *why, size_t size)
+{
+    process_t *reader = s_primary (sim);
+    const part_t *rows = check_newest (sim)->parts;
+    uint32_t other = 1;
+    while (other + 1 < sim->plan.partitions && rows[other].primary == reader->id)
+        other++;
+    network_isolate (sim, reader->slot);
+    for (int lost = 0; lost < 5; lost++)
+        s_increment (sim, 0);
+
+    buf_t records = BUF_INIT, asks[2] = { BUF_INIT, BUF_INIT };
+    s_add_record (sim, OP_GET, 0, &records);
+    s_add_record (sim, OP_GET, other, &records);
+    uint32_t *tags = intent_tags (sim->plan.partitions);
+    const commit_port_t port = {
+        .ask = s_keep_ask, .arg = asks, .partitions = sim->plan.partitions, .tags = tags
+    };
+    const commit_request_t request = { .records = { 2, buf_bytes (&records) },
+                                       .positions = reader->positions };
+    commit_t *commit = commit_new (&port, 1, &request, 0);
+    assert (commit);
+    s_answer_part (sim, commit, other, asks, 1);
+    quiet_run (sim, sim->now + 5 * SIM_SECOND);
+    s_increment (sim, other);
+    quiet_run (sim, sim->now + S_ROUND_TRIP);
+    s_increment (sim, 0);
+    s_answer_part (sim, commit, 0, asks, 0);
+    if (sim->failed)
+        snprintf (why, size, "%.250s", sim->why);
+    else if (s_primary (sim) == reader)
+        snprintf (why, size, "the primary was not replaced");
+    else if (commit_is_answered (commit))
+        snprintf (why, size, "a read sees the later of two writes without the earlier one");
+    commit_destroy (&commit);
+    mem_free (tags);
+    buf_clear (&records);
+    buf_clear (&asks[0]);
+    buf_clear (&asks[1]);
 }

@@ -1,4 +1,4 @@
-//  sim_reads: scenarios for the confirmation of reads by the voters (replication 6).
+//  sim_reads: scenarios for the confirmation of reads by the voters, and for quiet reads (replication 6, 13).
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef SIM_READS_H_INCLUDED
 #define SIM_READS_H_INCLUDED
@@ -19,5 +19,9 @@ scenario_read_question (sim_t *sim, char *why, size_t size);
 //  Without the voters' storage actors, only a later heartbeat confirms a read.
 void
 scenario_read_heartbeat (sim_t *sim, char *why, size_t size);
+
+//  A read of two partitions spans a failover, after which a key gets a version that the reader knew as lost.
+void
+scenario_reused_numbers (sim_t *sim, char *why, size_t size);
 
 #endif

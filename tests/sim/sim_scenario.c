@@ -267,6 +267,7 @@ static const struct {
                     { "read_standing", scenario_stopped_clock, true },
                     { "read_question", scenario_read_question, false },
                     { "read_heartbeat", scenario_read_heartbeat, false },
+                    { "quiet_epoch", scenario_reused_numbers, false },
                     { "renewal_restart", s_renewal_restart, true },
                     { "renewal_voters", s_renewal_voters, true } };
 

@@ -81,7 +81,7 @@ s_parts_of (const request_t *request)
     return valid && mp_array (&reader, &records) ? reader : mp_of (bytes_of (NULL, 0));
 }
 
-//  The key of a PROBE only leads to its partition, so its first record stands for it. Usually that is its only one.
+//  The key of a PROBE only leads to its partition, so its first record, usually the only one, stands in.
 static const request_t *
 s_subject (const request_t *request, request_t *first)
 {

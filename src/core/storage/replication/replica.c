@@ -29,7 +29,7 @@ replica_share (storage_t *self, partition_t *part)
 void
 replica_share_position (const storage_t *self, const partition_t *part)
 {
-    bool follows = part->role == ROLE_BACKUP && HOLDS (quiet_follows, replica_follows_epoch (part));
+    bool follows = part->role == ROLE_BACKUP && replica_follows_epoch (part);
     if (!self->config.positions || self->cluster.restoring || !(follows || replica_serves (self, part)))
         return;
     log_positions_note (self->config.positions, part->id,

@@ -4,6 +4,7 @@
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
+#include "storage/replication/replica.h"
 
 constexpr int S_MEMBERS = 3;
 
@@ -77,6 +78,9 @@ TEST (a_backup_does_not_share_entries_that_a_failover_has_lost)
     row->primary = row->reps[0] = 2;
     row->reps[1] = 3;
     row->reps_count = 2;
+    copies_publish (&s_copies, 2);
+    replica_share_position (s_copies.storage[2], s_copies.storage[2]->partitions);
+    ck_assert (s_knows (2, row->epoch - 1, committed + 1));
     copies_publish (&s_copies, -1);
     copies_run (&s_copies, 100);
     ck_assert (s_knows (1, row->epoch, committed) && s_knows (2, row->epoch, committed));
