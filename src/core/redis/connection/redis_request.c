@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/timer_heap.h"
 #include "data/collections/owned_rows.h"
+#include "protocol/slot.h"
 #include "protocol/status.h"
 #include "far_expiry.h"
 #include "acl.h"
@@ -911,6 +912,18 @@ request_flush_reads (gateway_t *gateway)
     buf_trim (&gateway->copy, 4 * GATEWAY_OUTPUT_PAUSE);
 }
 
+//  In a cluster, some key usually has another primary, so looking up the others would be in vain.
+static bool
+s_are_local (const gateway_t *gateway, const bytes_t *keys, uint32_t count)
+{
+    const view_t *view = gateway_is_standalone (gateway) ? nullptr : gateway_view (gateway);
+    for (uint32_t at = 0; view && at < count; at++)
+        if (view->parts[slot_partition (slot_of_key (keys[at]), view->partitions)].primary
+            != gateway_config (gateway)->node)
+            return false;
+    return true;
+}
+
 //  If two passes agree, all keys had these values at the moment between them.
 bool
 request_read_snapshot (redis_request_t *request, const bytes_t *keys, uint32_t count, redis_reply_fn *then)
@@ -926,6 +939,8 @@ request_read_snapshot (redis_request_t *request, const bytes_t *keys, uint32_t c
                               &(grid_request_t) { .op = OP_GET, .map = map, .key = keys[at] })
             != ACL_ALLOWED)
             return false;
+    if (!s_are_local (gateway, keys, count))
+        return false;
     buf_reset (&gateway->copy);
     gateway_found_t *found = passes[0];
     gateway->context.port.read (gateway->context.port.arg, map, keys, count, SIZE_MAX, &gateway->copy, found);

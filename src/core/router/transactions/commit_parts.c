@@ -5,9 +5,11 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/timer_heap.h"
 #include "protocol/status.h"
 #include "protocol/slot.h"
 
+#define S_EXPECTED_PARTS 64
 #define S_RELEASE_BYTES (2 << 20)
 #define S_SLICE_ITEMS 2048 // A primary needs a few milliseconds for this many conditions and records
 
@@ -152,8 +154,11 @@ commit_parts_divide (commit_parts_t *self, const commit_request_t *request, uint
 {
     divider_t divider = { self, request, partitions,
                           mem_alloc_zero (partitions, sizeof *divider.by_partition) };
+    //  A small transaction usually has a part for each key. Growing the array would copy it several times.
+    self->capacity = (uint32_t) sooner (sooner (request->records.count + 1, partitions), S_EXPECTED_PARTS);
+    self->items = mem_alloc (self->capacity * sizeof *self->items);
     self->places = mem_alloc ((request->records.count + 1) * sizeof *self->places);
-    bool ok = divider.by_partition && self->places
+    bool ok = divider.by_partition && self->items && self->places
               && s_add_list (&divider, &request->conditions, s_add_condition)
               && s_add_list (&divider, &request->records, s_add_record);
     mem_free (divider.by_partition);
