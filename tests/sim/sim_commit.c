@@ -514,7 +514,7 @@ s_next (s_gateway_t *self)
     s_begin (self, kind == S_CHANGE && !self->known ? S_READ : kind);
 }
 
-//  Quiet reads rely on this: no member knows a position that the primary of its epoch has yet to reach.
+//  Quiet reads rely on this: no member knows a position that is not committed yet.
 static void
 s_check_positions (sim_t *sim, const process_t *knower)
 {
@@ -525,9 +525,9 @@ s_check_positions (sim_t *sim, const process_t *knower)
             for (uint32_t local = 0; local < storage->local_partitions; local++) {
                 const partition_t *part = &storage->partitions[local];
                 log_position_t known = log_positions_get (knower->positions, part->id);
-                if (part->role == ROLE_PRIMARY && known.epoch == part->epoch
-                    && known.sequence > part->sequence)
-                    sim_fail (sim, "commit: n%" PRIu32 " is ahead of the primary of partition %" PRIu32,
+                if (part->role == ROLE_PRIMARY && known.epoch == part->epoch && known.sequence > part->commit
+                    && known.sequence > sim->check.base[part->id] + sim->check.last[part->id])
+                    sim_fail (sim, "commit: n%" PRIu32 " is ahead of the commits of partition %" PRIu32,
                               knower->slot, part->id);
             }
         }

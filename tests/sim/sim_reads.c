@@ -189,16 +189,18 @@ s_answer_part (sim_t *sim, commit_t *commit, uint32_t partition, const buf_t *as
 }
 
 void
-scenario_reused_numbers (sim_t *sim, char *why, size_t size)
+scenario_read_across_wipe (sim_t *sim, char *why, size_t size)
 {
-    process_t *reader = s_primary (sim);
+    process_t *victim = s_primary (sim);
     const part_t *rows = check_newest (sim)->parts;
     uint32_t other = 1;
-    while (other + 1 < sim->plan.partitions && rows[other].primary == reader->id)
+    while (other + 1 < sim->plan.partitions && rows[other].primary == victim->id)
         other++;
-    network_isolate (sim, reader->slot);
-    for (int lost = 0; lost < 5; lost++)
-        s_increment (sim, 0);
+    process_t *reader = process_of (sim, rows[other].primary);
+    const bytes_t wipe[] = { bytes_str ("set"), bytes_str ("on_lost"), bytes_str ("wipe") };
+    process_admin (reader, wipe, 3);
+    s_increment (sim, 0);
+    quiet_run (sim, sim->now + SIM_SECOND);
 
     buf_t records = BUF_INIT, asks[2] = { BUF_INIT, BUF_INIT };
     s_add_record (sim, OP_GET, 0, &records);
@@ -212,17 +214,17 @@ scenario_reused_numbers (sim_t *sim, char *why, size_t size)
     commit_t *commit = commit_new (&port, 1, &request, 0);
     assert (commit);
     s_answer_part (sim, commit, other, asks, 1);
-    quiet_run (sim, sim->now + 5 * SIM_SECOND);
     s_increment (sim, other);
-    quiet_run (sim, sim->now + S_ROUND_TRIP);
-    s_increment (sim, 0);
-    s_answer_part (sim, commit, 0, asks, 0);
+    process_lose_machine (victim);
+    quiet_run (sim, sim->now + 10 * SIM_SECOND);
+    if (s_primary (sim) && s_primary (sim) != victim)
+        s_answer_part (sim, commit, 0, asks, 0);
+    else
+        sim_fail (sim, "the partition was not wiped");
     if (sim->failed)
         snprintf (why, size, "%.250s", sim->why);
-    else if (s_primary (sim) == reader)
-        snprintf (why, size, "the primary was not replaced");
     else if (commit_is_answered (commit))
-        snprintf (why, size, "a read sees the later of two writes without the earlier one");
+        snprintf (why, size, "a read sees a wipe, but not a write that preceded it");
     commit_destroy (&commit);
     mem_free (tags);
     buf_clear (&records);

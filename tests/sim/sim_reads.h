@@ -20,8 +20,8 @@ scenario_read_question (sim_t *sim, char *why, size_t size);
 void
 scenario_read_heartbeat (sim_t *sim, char *why, size_t size);
 
-//  A read of two partitions spans a failover, after which a key gets a version that the reader knew as lost.
+//  A read of two partitions spans the wipe of one, which removes a key without a log entry.
 void
-scenario_reused_numbers (sim_t *sim, char *why, size_t size);
+scenario_read_across_wipe (sim_t *sim, char *why, size_t size);
 
 #endif

@@ -267,7 +267,7 @@ static const struct {
                     { "read_standing", scenario_stopped_clock, true },
                     { "read_question", scenario_read_question, false },
                     { "read_heartbeat", scenario_read_heartbeat, false },
-                    { "quiet_epoch", scenario_reused_numbers, false },
+                    { "quiet_epoch", scenario_read_across_wipe, false },
                     { "renewal_restart", s_renewal_restart, true },
                     { "renewal_voters", s_renewal_voters, true } };
 
@@ -287,6 +287,7 @@ scenario_run (const char *rule, char *why, size_t size)
     sim.plan.disks = s_scenarios[at].disks;
     s_scenario_fn *run = s_scenarios[at].run;
     sim.plan.trusts_leases = run == s_lease_view || run == s_lease_after || run == s_read_confirm;
+    sim.plan.copies = run == scenario_read_across_wipe ? 1 : sim.plan.copies;
     quiet_start (&sim);
     if (quiet_settle (&sim, why, size)) {
         why[0] = 0;

@@ -132,7 +132,8 @@ def check_quiet_reads(site):
         held = {partition_of(key, len(table)): key for key in (b"%d" % number for number in range(100))}
         keys = [key for partition, key in held.items() if reader.name in table[partition][3]]
         with Peer(site.context, writer.endpoint, 30) as writing, Peer(site.context, reader.endpoint, 30) as reading:
-            writing.batch([("PUT", "quiet", key, b"1") for key in keys])
+            for name in "quiet", "busy":  # The second writes tell the backups that the first are committed
+                writing.batch([("PUT", name, key, b"1") for key in keys])
             before = probes()
             reply = reading.ask("TRANSACT", None, None, [[], [[1, "GET", "quiet", key] for key in keys]])
         return reply.status == OK and probes() - before == len(keys)

@@ -1,5 +1,5 @@
-//  log_positions: for each partition, the furthest point that this member knows its primary's log to have
-//  reached. A read of several partitions uses it to tell which changes preceded the read (ADR 128).
+//  log_positions: for each partition, the furthest point up to which this member knows its log to be
+//  committed. A read of several partitions uses it to tell which changes preceded the read (ADR 128).
 //
 //  All threads of a node share one table, and none of them ever waits for another. An update or a lookup that
 //  meets another update is skipped, because knowing less only costs a reader a second round.
@@ -9,8 +9,8 @@
 
 #include <stdint.h>
 
-//  The primary of that epoch has executed all entries up to `sequence`. They need not be committed, so the
-//  primary of another epoch may give their numbers to other entries. All zeros means that nothing is known.
+//  All entries up to `sequence` were committed in that epoch or before. A later epoch may have lost them, in
+//  a recovery or a restore. All zeros means that nothing is known.
 typedef struct {
     uint64_t epoch, sequence;
 } log_position_t;

@@ -46,8 +46,7 @@ s_last_change (uint64_t version)
     return LEFT_OUT (quiet_missing) && version & MISSING_KEYS_TAG ? 0 : version & ~MISSING_KEYS_TAG;
 }
 
-//  Numbers can be compared only within an epoch. After a failover they may name other entries, and a recovery
-//  or a restore brings old versions back.
+//  A recovery, a wipe or a restore changes keys without giving them new versions, but it raises the epoch.
 static bool
 s_is_quiet (log_position_t known, uint64_t epoch, uint64_t version)
 {

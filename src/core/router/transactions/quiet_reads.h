@@ -1,7 +1,7 @@
 //  quiet_reads: lets a transaction that only reads finish in one round (ADR 128).
 //
-//  Before the round, it notes how far each partition's log is known to have come. Each part then sends one
-//  PROBE, which returns the versions of its keys with their values. A key is *quiet* if its version is no
+//  Before the round, it notes how far each partition's log is known to be committed. Each part then sends
+//  one PROBE, which returns the versions of its keys with their values. A key is *quiet* if its version is no
 //  later than the noted position, because it then has not changed since the round began. If all keys are
 //  quiet, everything that was read held at that instant. Otherwise a second round checks the versions.
 //

@@ -14,6 +14,15 @@ s_version (op_context_t *call, const request_t *request)
                                call->partition->removed);
 }
 
+//  What will be committed when the reply leaves, since that waits for everything that the probe has seen.
+static uint64_t
+s_committed (const op_context_t *call)
+{
+    if (!call->storage->cluster.waits)
+        return call->before;
+    return call->saw > call->partition->commit ? call->saw : call->partition->commit;
+}
+
 bool
 probe_add_versions (op_context_t *call, const exec_item_t *items, uint32_t conditions, uint32_t records,
                     buf_t *replies)
@@ -24,7 +33,7 @@ probe_add_versions (op_context_t *call, const exec_item_t *items, uint32_t condi
         count += items[at].version == 0;
     wire_add_array (replies, 2 + count);
     wire_add_uint (replies, call->partition->epoch);
-    wire_add_uint (replies, call->before);
+    wire_add_uint (replies, s_committed (call));
     for (uint32_t at = 0; at < conditions + records; at++)
         if (at >= conditions || items[at].version == 0)
             wire_add_uint (replies, s_version (call, &items[at].request));

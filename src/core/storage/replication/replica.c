@@ -24,16 +24,19 @@ replica_share (storage_t *self, partition_t *part)
         read_guard_serve (part->shared, self->cluster.generation, SHARED_COMMIT_ALL, 0);
 }
 
-//  A restore stores entries with old versions, which a position from its beginning would make look quiet. Of
-//  a backup's log, only the entries up to `matched` are known to be the primary's.
+//  A restore stores entries with old versions, which a position from its beginning would make look quiet.
 void
 replica_share_position (const storage_t *self, const partition_t *part)
 {
     bool follows = part->role == ROLE_BACKUP && replica_follows_epoch (part);
     if (!self->config.positions || self->cluster.restoring || !(follows || replica_serves (self, part)))
         return;
-    log_positions_note (self->config.positions, part->id,
-                        (log_position_t) { part->epoch, follows ? part->follower.matched : part->sequence });
+    uint64_t committed = follows               ? sooner (part->follower.commit, part->follower.matched)
+                         : self->cluster.waits ? part->commit
+                                               : part->sequence;
+    log_positions_note (
+        self->config.positions, part->id,
+        (log_position_t) { part->epoch, LEFT_OUT (quiet_committed) ? part->sequence : committed });
 }
 
 //  After a full restart, every partition asks at once. Thousands of repeats would crowd out the heartbeats.

@@ -78,7 +78,7 @@ replica_tick_leftover (storage_t *self, partition_t *part, uint64_t now);
 //  Updates the guard for local readers.
 void
 replica_share (storage_t *self, partition_t *part);
-//  Tells the node's routers how far the primary's log has come (data/partition/log_positions.h).
+//  Tells the node's routers how far the log is committed (data/partition/log_positions.h).
 void
 replica_share_position (const storage_t *self, const partition_t *part);
 //  The only function that changes the state of a migration.

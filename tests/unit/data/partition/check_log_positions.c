@@ -1,4 +1,4 @@
-//  check_log_positions: the table keeps the latest position, and replicas share only what their primary has.
+//  check_log_positions: the table keeps the latest position, and replicas share only what is committed.
 //  SPDX-License-Identifier: MPL-2.0
 #include "data/partition/log_positions.h"
 #include "lib/copies.h"
@@ -59,31 +59,28 @@ TEST (a_later_epoch_wins_even_with_a_shorter_log)
     ck_assert (s_knows (0, 6, 50));
 }
 
-TEST (every_replica_knows_an_acknowledged_write)
+TEST (every_replica_learns_of_a_write_once_it_is_committed)
 {
+    uint64_t epoch = copies_part (&s_copies)->epoch;
+    s_copies.cut[0][1] = true;
     s_put (1);
     for (int at = 0; at < S_MEMBERS; at++)
-        ck_assert (s_knows (at, copies_part (&s_copies)->epoch, copies_reply (&s_copies, 1)->version));
+        ck_assert (s_knows (at, epoch, 0));
+    s_copies.cut[0][1] = false;
+    copies_run (&s_copies, 300);
+    for (int at = 0; at < S_MEMBERS; at++)
+        ck_assert (s_knows (at, epoch, copies_reply (&s_copies, 1)->version));
 }
 
-TEST (a_backup_does_not_share_entries_that_a_failover_has_lost)
+TEST (a_backup_shares_an_epoch_only_once_it_follows_its_primary)
 {
-    s_put (1);
-    uint64_t committed = copies_reply (&s_copies, 1)->version;
-    s_copies.cut[0][1] = true;
-    s_put (2);
-    part_t *row = copies_part (&s_copies);
-    ck_assert (s_knows (2, row->epoch, committed + 1));
-    row->epoch++;
-    row->primary = row->reps[0] = 2;
-    row->reps[1] = 3;
-    row->reps_count = 2;
+    uint64_t epoch = ++copies_part (&s_copies)->epoch;
     copies_publish (&s_copies, 2);
     replica_share_position (s_copies.storage[2], s_copies.storage[2]->partitions);
-    ck_assert (s_knows (2, row->epoch - 1, committed + 1));
+    ck_assert (s_knows (2, epoch - 1, 0));
     copies_publish (&s_copies, -1);
     copies_run (&s_copies, 100);
-    ck_assert (s_knows (1, row->epoch, committed) && s_knows (2, row->epoch, committed));
+    ck_assert (s_knows (2, epoch, 0));
 }
 
 TEST (nothing_is_shared_during_a_restore)
