@@ -215,6 +215,7 @@ scenario_read_across_wipe (sim_t *sim, char *why, size_t size)
     assert (commit);
     s_answer_part (sim, commit, other, asks, 1);
     s_increment (sim, other);
+    sim->check.ignores_logs = true; // The data is meant to be lost
     process_lose_machine (victim);
     quiet_run (sim, sim->now + 10 * SIM_SECOND);
     if (s_primary (sim) && s_primary (sim) != victim)
