@@ -10,10 +10,13 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "protocol/feature.h"
+#include "router/transactions/commit_impl.h"
 #include "router/transactions/resolver.h"
 #include "sim_mixed.h"
 #include "protocol/feature.h"
 #include "protocol/status.h"
+#include "storage/maps/storage_state.h"
 
 #define S_GATEWAYS SERIAL_CLIENTS
 #define S_MIXED 4          // Gateways from this one on run the mixed workload
@@ -229,6 +232,8 @@ s_commit (s_gateway_t *self, const intent_list_t *conditions, const intent_list_
     const view_t *view = self->process->view;
     request.may_answer_early = view->level >= FEATURE_ONE_ROUND && side->last_serial % 5 != 0;
     request.slice_bytes = side->last_serial % 3 == 0; // One condition or record each
+    if (self->process->view->level >= FEATURE_QUIET_READS)
+        request.positions = self->process->positions;
     self->commit = commit_new (&port, side->last_serial, &request, s_now (self));
     assert (self->commit);
 }
@@ -333,6 +338,9 @@ s_judge (s_gateway_t *self)
     reply_t outcome = commit_outcome (self->commit, &room);
     TRACE (sim, "gateway %" PRIu32 " -> %s", self->index, status_name ((int) outcome.status));
     self->known = false;
+    if (outcome.status == ZGRID_OK && self->commit->reads)
+        ++*(self->commit->is_quiet && !self->commit->has_conflict ? &sim->totals.commits_quiet
+                                                                  : &sim->totals.commits_validated);
     if (self->index >= S_MIXED)
         s_end_mixed (self, &outcome);
     else if (outcome.status == ZGRID_MAYBE)
@@ -509,6 +517,26 @@ s_next (s_gateway_t *self)
     s_begin (self, kind == S_CHANGE && !self->known ? S_READ : kind);
 }
 
+//  Quiet reads rely on this: no member knows a position that is not committed yet.
+static void
+s_check_positions (sim_t *sim, const process_t *knower)
+{
+    for (uint32_t slot = 0; slot < sim->plan.slots; slot++) {
+        const process_t *process = process_at (sim, slot);
+        for (uint32_t at = 0; process && at < process->actors_count; at++) {
+            const storage_t *storage = process->actors[at].storage;
+            for (uint32_t local = 0; local < storage->local_partitions; local++) {
+                const partition_t *part = &storage->partitions[local];
+                log_position_t known = log_positions_get (knower->positions, part->id);
+                if (part->role == ROLE_PRIMARY && known.epoch == part->epoch && known.sequence > part->commit
+                    && known.sequence > sim->check.base[part->id] + sim->check.last[part->id])
+                    sim_fail (sim, "commit: n%" PRIu32 " is ahead of the commits of partition %" PRIu32,
+                              knower->slot, part->id);
+            }
+        }
+    }
+}
+
 static void
 s_on_step (sim_t *sim, event_t *event)
 {
@@ -524,6 +552,7 @@ s_on_step (sim_t *sim, event_t *event)
     if (!self->process)
         s_arrive (self);
     if (self->process) {
+        s_check_positions (sim, self->process);
         resolver_turn (self->resolver, s_now (self));
         if (!self->commit && !self->open)
             s_next (self);

@@ -271,6 +271,8 @@ s_begin (run_t *run, uint64_t now)
     //  Ticket 0 asks the primaries to report claims. A series of claims must not use up all of its time.
     if (request.is_native && now < run->defers_until)
         request.options |= OPT_ticket;
+    if (!self->view || self->view->level >= FEATURE_QUIET_READS)
+        request.positions = self->config.positions;
     request.view = self->view;
     request.may_answer_early = committer_has_one_round (self) && !run->job.needs_versions;
     if (run->leader && !request.is_native
@@ -565,7 +567,7 @@ committer_submit (committer_t *self, const committer_job_t *job, uint64_t now)
     }
     if (!s_is_likely_loser (self, &run->job.request))
         run_enqueue (run);
-    bool waits = run->blocked && job->queues;
+    bool waits = run->blocked && run->job.queues;
     bool needs_copy = job->request.is_native || (waits && !job->request.parts);
     bool has_lists = !needs_copy || s_copy_lists (run);
     if (has_lists && !waits)

@@ -206,7 +206,7 @@ s_only_reads (const s_exec_t *self)
         if (op_info (op)->writes || op_has_trait (op, TRAIT_GUARD))
             return false;
     }
-    return self->asked->op == OP_EXEC && !(call->options.given & (OPT_minsync | OPT_fence | OPT_result))
+    return self->asked->op != OP_PREVIEW && !(call->options.given & (OPT_minsync | OPT_fence | OPT_result))
            && view && view->level >= FEATURE_ONE_ROUND;
 }
 
@@ -296,6 +296,9 @@ s_check_record (op_context_t *call, const request_t *request)
     bool is_ack = request->op == OP_ACK && bytes_equal (call->request->map, intent_map ()); // From TRANSACT
     if (!op_has_trait (request->op, TRAITS_IN_EXEC) && !is_ack)
         return s_refuse (call, ZGRID_MALFORMED, "EXEC may contain only single-key operations on entries");
+    if (call->request->op == OP_PROBE
+        && (op_info (request->op)->writes || op_has_trait (request->op, TRAIT_GUARD)))
+        return s_refuse (call, ZGRID_MALFORMED, "PROBE may contain only reads");
     if (!request->has_key)
         return s_refuse (call, ZGRID_MALFORMED, "the key is missing");
     if (request->value.kind == VALUE_ATTACHED)
@@ -595,6 +598,7 @@ s_reply (const s_exec_t *self, const buf_t *replies, uint64_t result)
         call_answer (call, ZGRID_OK, value_int ((int64_t) (result & INT64_MAX)), 0);
     else {
         uint32_t count = self->records + (self->trial_replies.size ? self->later : 0);
+        count += self->asked->op == OP_PROBE;
         wire_reply_array (call->out, call->request->id, count, buf_bytes (replies), NULL);
         call->status = ZGRID_OK;
     }
@@ -609,7 +613,9 @@ s_apply (s_exec_t *self, uint64_t result)
     call_lock_readers (call);
     write_set_begin (call);
     call->logs_values = !self->needs_room;
-    if (s_run (self, &replies))
+    if (s_run (self, &replies)
+        && (self->asked->op != OP_PROBE
+            || probe_add_versions (call, self->items, self->conditions, self->records, &replies)))
         s_reply (self, &replies, result);
     if (self->ends && call->storage->histories.count)
         call->storage->histories.transaction = intent_transaction (self->items[self->conditions].request.key);
@@ -752,6 +758,8 @@ s_access (s_exec_t *self)
     //  Its keys are locked already, so the blocked clients are the ones who wait.
     if (call->decided || self->reservation.size || self->is_slice)
         access.exempt |= KEY_AWAITED;
+    if (LEFT_OUT (quiet_locks) && self->asked->op == OP_PROBE && self->records)
+        access.exempt |= KEY_LOCKED;
     //  It has to see its keys as they were when it was prepared, even if they have expired since.
     if (call->decided && !LEFT_OUT (intent_expiry))
         access.exempt |= KEY_EXPIRED;
