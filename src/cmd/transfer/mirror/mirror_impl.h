@@ -85,6 +85,7 @@ struct mirror_session {
     bool is_overfull; // More than MIRROR_HELD_MAX is held
     size_t known;     // The maps that the thread has noticed
     uint64_t renewed_at, admits_at, audits_at;
+    unsigned lease_doublings; // See mirror_locks.c
     copy_error_t error;
     //  Shared with other threads
     mirror_map_t *maps[MIRROR_MAPS_MAX];

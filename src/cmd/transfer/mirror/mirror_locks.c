@@ -6,7 +6,16 @@
 
 static constexpr uint64_t RENEW_INTERVAL_MS = 500;
 
+static constexpr unsigned DOUBLINGS_MAX = 3;
 #define FINISH_LOCK_PREFIX "\xff" // No map's name starts with this byte
+
+//  Locks are renewed between steps. If those take too long for a distant or slow target, the mirror would lose
+//  its lock in every attempt, so each loss doubles the lease.
+static uint32_t
+s_lease (const mirror_session_t *session)
+{
+    return MIRROR_LEASE_MS << session->lease_doublings;
+}
 
 //  `--finish` holds a second lock, so that a running mirror can tell it from a rival. That lock is left to
 //  expire, which also covers the time in which the target takes over.
@@ -33,6 +42,8 @@ static bool
 s_fail_lock (mirror_map_t *map, int status)
 {
     map->token = 0;
+    map->session->lease_doublings += status == ZGRID_NOSUCHLOCK
+                                     && map->session->lease_doublings < DOUBLINGS_MAX;
     return copy_fail (&map->session->error, status,
                       status == ZGRID_LOCKED ? "another mirror is writing to map %s"
                                              : "lost the lock on map %s",
@@ -46,11 +57,12 @@ mirror_lock (mirror_map_t *map)
     zgrid_client_t *client = session->target_client;
     zgrid_bytes_t key = zgrid_str (map->name);
     if (session->config->finish)
-        (void) s_take_finish_lock (map, MIRROR_LEASE_MS); // Without it, another mirror only warns
-    int status = map->token ? zgrid_client_lease (client, MIRROR_STATE_MAP, key, map->token, MIRROR_LEASE_MS)
-                            : ZGRID_NOSUCHLOCK;
+        (void) s_take_finish_lock (map, s_lease (session)); // Without it, another mirror only warns
+    int status = map->token
+                     ? zgrid_client_lease (client, MIRROR_STATE_MAP, key, map->token, s_lease (session))
+                     : ZGRID_NOSUCHLOCK;
     if (status == ZGRID_NOSUCHLOCK)
-        status = zgrid_client_trylock (client, MIRROR_STATE_MAP, key, MIRROR_LEASE_MS, &map->token);
+        status = zgrid_client_trylock (client, MIRROR_STATE_MAP, key, s_lease (session), &map->token);
     return status == ZGRID_LOCKED ? s_fail_lock (map, status) : mirror_state_check (&session->target, status);
 }
 
@@ -72,7 +84,7 @@ s_add_request (mirror_session_t *session, const char *op, const char *prefix, co
     snprintf (number, sizeof number, "%" PRIu64, token);
     zgrid_bytes_t key = zgrid_str (name), value = zgrid_str (number);
     zgrid_options_t options = ZGRID_OPTIONS_INIT;
-    options.ttl_ms = MIRROR_LEASE_MS; // UNLOCK ignores it
+    options.ttl_ms = s_lease (session); // UNLOCK ignores it
     return !token
            || zgrid_pipeline_call (session->renewals, op, MIRROR_STATE_MAP, &key, &value, &options) >= 0;
 }
@@ -131,6 +143,6 @@ bool
 mirror_keep_lock_for_write (void *map)
 {
     mirror_map_t *self = map;
-    self->wrote_without_lock |= mirror_now () - self->session->renewed_at >= MIRROR_LEASE_MS;
+    self->wrote_without_lock |= mirror_now () - self->session->renewed_at >= s_lease (self->session);
     return self->session->error.status == ZGRID_OK && mirror_keep_locks (self->session);
 }

@@ -29,7 +29,9 @@ mirror_is_stopping (const mirror_session_t *session)
 void
 mirror_map_publish (mirror_map_t *self)
 {
-    self->status.in_snapshot = self->is_incomplete;
+    //  Until the map has been opened once, nothing is known about its copy.
+    bool is_unknown = self->status.in_snapshot && self->phase == MIRROR_WAITING && !self->is_finished;
+    self->status.in_snapshot = self->is_incomplete || is_unknown;
     pthread_mutex_lock (&self->session->mutex);
     self->published = self->status;
     pthread_mutex_unlock (&self->session->mutex);
@@ -488,7 +490,9 @@ s_prepare_copy (mirror_map_t *self)
     bool good = mirror_commit_discard (target, self->name)
                 && mirror_flaws_set (target, self->name, MIRROR_LOST_KEYS, false)
                 && mirror_flaws_set (target, self->name, MIRROR_LEFT_OUT, false)
+                && mirror_keep_lock_for_write (self)
                 && target_scan (target, self->name, false, s_delete_extra_keys, self)
+                && mirror_keep_lock_for_write (self)
                 && mirror_flaws_set (target, self->name, MIRROR_DESTROYED, false)
                 && mirror_jobs_forget (target, self->name) && mirror_jobs_note_reported (target, self->name);
     return mirror_keep_lock_for_write (self) && good;

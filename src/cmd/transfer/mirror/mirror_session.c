@@ -568,7 +568,9 @@ mirror_session_add (mirror_session_t *self, const char *name)
     map->is_late = self->is_started && self->config->discovers;
     map->number = (uint32_t) self->count;
     snprintf (map->name, sizeof map->name, "%s", name);
-    map->published = map->status = (mirror_status_t) { .map = map->name, .complete_at = mirror_now () };
+    map->published = map->status = (mirror_status_t) { .map = map->name,
+                                                       .in_snapshot = true,
+                                                       .complete_at = mirror_now () };
     self->maps[map->number] = map;
     self->count++;
     return true;
