@@ -48,6 +48,12 @@ class MultiKeyClients(ClientGroup):
             while await self.pause(*pause):
                 await work(user)
 
+    def has_progressed_since(self, moment: int) -> bool:
+        """Each kind of operation must succeed, or a server that refuses MSET would pass."""
+        self.check_running()
+        succeeded = {operation.op for operation in self.operations if operation.completed and operation.end > moment}
+        return succeeded == {"txn_put", "txn_get", "step", "get_steps"}
+
     def _register(self) -> str:
         name = f"mset-{self.generation()}"
         self.register_keys.update(parts(name))
