@@ -242,7 +242,8 @@ struct process {
     bool stop_early;   // Then: before the records, when the clock was read
     uint64_t stop_for;
     uint64_t paused_until;
-    bool has_lost_time; // Its clock has stood still, so its lease may last too long
+    uint64_t clock_stops_at, clock_resumes_at; // The last time that its clocks stood still
+    uint64_t lost_earlier;                     // How long they had stood still before that
     uint64_t started, ended;
     double rate;     // Of its clock
     uint64_t offset; // Of its clock, microseconds
@@ -281,6 +282,12 @@ uint64_t
     process_local_us (const process_t *self);
 uint64_t
     process_time (const process_t *self, uint64_t local); // When its clock will show that
+//  Makes its clocks stand still from now until paused_until, as when a hypervisor pauses the machine.
+void
+process_stop_clocks (process_t *self);
+//  How long its clocks have stood still so far. Its leases and timers last longer by that much.
+uint64_t
+process_lost_time (const process_t *self);
 //  Starts a process on a machine, which must have none.
 process_t *
     process_start (sim_t *sim, uint32_t slot);
@@ -687,7 +694,7 @@ const view_t *
     TOTAL (lost_disks) TOTAL (damages) TOTAL (moved_disks) TOTAL (outdated_disks) TOTAL (accepted_losses) \
     TOTAL (rollbacks) TOTAL (diverged) TOTAL (unconfirmed) \
     TOTAL (renewed_disks) TOTAL (quarantines) TOTAL (bad_links) TOTAL (slow_members) TOTAL (hung_disks) \
-    TOTAL (slow_disks) TOTAL (stutters) TOTAL (repairs) TOTAL (permanent_faults) \
+    TOTAL (slow_disks) TOTAL (stutters) TOTAL (stopped_clocks) TOTAL (repairs) TOTAL (permanent_faults) \
     TOTAL (evictions) \
     TOTAL (failed_allocations) \
     TOTAL (barriers) TOTAL (kept_renewals) TOTAL (kept_lapses) TOTAL (kept_replaced) \

@@ -649,7 +649,7 @@ check_leases (sim_t *sim)
                 newest = epoch;
                 server = slot;
             }
-            if (epoch < oldest_reading
+            if (epoch < oldest_reading && !process_lost_time (process)
                 && storage_reads_locally (storage, partition, process_local (process))) {
                 oldest_reading = epoch;
                 reader = slot;
@@ -676,7 +676,7 @@ check_takeover_times (const process_t *coordinator)
                                                     : UINT64_MAX;
         //  Only a deposed coordinator can have missed a start that has a lease, and it cannot commit.
         if (takeover == UINT64_MAX || member_starts (&holder->self) > member_starts (member)
-            || holder->has_lost_time)
+            || process_lost_time (holder))
             continue;
         uint64_t then_us = holder->offset
                            + (uint64_t) ((double) process_time (coordinator, takeover) * holder->rate);

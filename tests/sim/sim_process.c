@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/fault_rules.h"
 #include "sim_gateway.h"
@@ -20,9 +21,23 @@
 //  Its clock
 
 uint64_t
+process_lost_time (const process_t *self)
+{
+    return self->lost_earlier + MIN (self->sim->now, self->clock_resumes_at) - self->clock_stops_at;
+}
+
+void
+process_stop_clocks (process_t *self)
+{
+    self->lost_earlier = process_lost_time (self);
+    self->clock_stops_at = self->sim->now;
+    self->clock_resumes_at = self->paused_until;
+}
+
+uint64_t
 process_local_us (const process_t *self)
 {
-    return self->offset + (uint64_t) ((double) self->sim->now * self->rate);
+    return self->offset + (uint64_t) ((double) (self->sim->now - process_lost_time (self)) * self->rate);
 }
 
 uint64_t
@@ -38,6 +53,7 @@ process_time (const process_t *self, uint64_t local)
     if (wanted <= self->offset)
         return self->sim->now;
     uint64_t time = (uint64_t) ((double) (wanted - self->offset) / self->rate) + 2;
+    time += self->lost_earlier + self->clock_resumes_at - self->clock_stops_at;
     return time > self->sim->now ? time : self->sim->now;
 }
 

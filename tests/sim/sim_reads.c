@@ -5,6 +5,8 @@
 #include <assert.h>
 #include <stdio.h>
 
+#include "protocol/slot.h"
+#include "protocol/status.h"
 #include "storage/replication/replica.h"
 
 static constexpr uint64_t S_ROUND_TRIP = 20000; // Microseconds, with room to spare
@@ -77,6 +79,15 @@ s_block (sim_t *sim, const process_t *process, channel_t channel)
             1;
 }
 
+//  Pauses the process with its clocks, and keeps it from learning any later view.
+static void
+s_pause_machine (process_t *process, uint64_t time)
+{
+    s_block (process->sim, process, CHANNEL_CONTROL);
+    process->paused_until = process->sim->now + time;
+    process_stop_clocks (process);
+}
+
 void
 scenario_stopped_clock (sim_t *sim, char *why, size_t size)
 {
@@ -85,14 +96,8 @@ scenario_stopped_clock (sim_t *sim, char *why, size_t size)
         snprintf (why, size, "a healthy primary does not answer a read in one round trip");
         return;
     }
-    uint64_t stopped_at = process_local_us (process);
-    s_block (sim, process, CHANNEL_CONTROL); // It must not learn the new view
-    process->paused_until = sim->now + 5 * SIM_SECOND;
-    quiet_run (sim, process->paused_until - SIM_SECOND);
-    process->offset -= process_local_us (process) - stopped_at;
-    process->has_lost_time = true;
-    process->paused_until = sim->now;
-    kernel_end_pauses (sim, sim->now);
+    s_pause_machine (process, 4 * SIM_SECOND);
+    quiet_run (sim, process->paused_until);
     if (s_primary (sim) == process
         || !replica_read_lease (process->actors[0].storage, process_local (process)))
         snprintf (why, size, "the primary was not replaced, or its clock has not stood still");
@@ -127,4 +132,107 @@ scenario_read_heartbeat (sim_t *sim, char *why, size_t size)
     (void) storage_replicate (storage, now);
     if (s_is_answered (process, question))
         snprintf (why, size, "a heartbeat that may be older than a read confirms it");
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Writes that no backup acknowledges
+
+enum { S_FIRST_PUT = 1, S_HOLDER, S_WAITER, S_LATE_PUT, S_REQUESTS }; // Request IDs
+
+static struct {
+    uint8_t session[SESSION_SIZE];
+    unsigned successes[S_REQUESTS], doubts[S_REQUESTS];
+} s_writes;
+
+void
+reads_on_reply (bytes_t body)
+{
+    mp_reader_t reader;
+    reply_t reply;
+    bool is_open = wire_open (body, &reader);
+    while (is_open && wire_next_reply (&reader, &reply) == WIRE_RECORD)
+        if (reply.id < S_REQUESTS) {
+            s_writes.successes[reply.id] += reply.status == ZGRID_OK;
+            s_writes.doubts[reply.id] += reply.status == ZGRID_MAYBE;
+        }
+}
+
+static uint32_t
+s_written_partition (const sim_t *sim)
+{
+    return slot_partition (slot_of_key (bytes_str ("key")), sim->plan.partitions);
+}
+
+//  Sends a write under a session, and leaves time for its reply.
+static void
+s_write (process_t *process, op_t op, uint64_t id)
+{
+    sim_t *sim = process->sim;
+    const bytes_t key = bytes_str ("key");
+    const value_t value = op == OP_PUT ? value_bytes (key) : value_nil ();
+    const options_t options = { .given = OPT_session | (op == OP_LOCK ? OPT_px | OPT_wait : 0),
+                                .session = value_bytes (bytes_of (s_writes.session, SESSION_SIZE)),
+                                .time = 200,
+                                .wait = 5000 };
+    buf_t body = BUF_INIT;
+    wire_begin (&body);
+    wire_request (&body, id, op, bytes_str ("map"), &key, &value, &options);
+    event_t *event = event_new (actor_on_item, buf_bytes (&body));
+    event->kind = ITEM_CLIENT;
+    event->process = process->index;
+    event->route = (route_t) { .client = SIM_QUIET_CLIENT, .via = SIM_NOBODY };
+    sim_at (sim, sim->now, event);
+    buf_clear (&body);
+    quiet_run (sim, sim->now + S_ROUND_TRIP);
+}
+
+static void
+s_order (sim_t *sim, const char *first, const char *second, const char *third)
+{
+    const bytes_t words[] = { bytes_str (first), bytes_str (second), bytes_str (third) };
+    process_admin (nemesis_coordinator (sim), words, 3);
+    quiet_run (sim, sim->now + 5 * SIM_SECOND);
+}
+
+static void
+s_replace_lone_replica (process_t *process)
+{
+    sim_t *sim = process->sim;
+    char number[12];
+    snprintf (number, sizeof number, "%u", (unsigned) s_written_partition (sim));
+    check_allow_fork (sim);
+    s_pause_machine (process, 12 * SIM_SECOND);
+    quiet_run (sim, sim->now + 5 * SIM_SECOND);
+    s_order (sim, "recover", number, "accept-data-loss");
+    quiet_run (sim, process->paused_until);
+}
+
+void
+scenario_lone_write (sim_t *sim, char *why, size_t size)
+{
+    uint8_t random[SESSION_RANDOM];
+    memset (&s_writes, 0, sizeof s_writes);
+    s_order (sim, "set", "copies", "1");
+    const view_t *view = check_newest (sim);
+    sim_session_random (sim, random);
+    session_make (view->cluster, view->era, random, s_writes.session);
+    process_t *process = process_of (sim, view->parts[s_written_partition (sim)].primary);
+    s_write (process, OP_PUT, S_FIRST_PUT);
+    s_write (process, OP_LOCK, S_HOLDER);
+    s_write (process, OP_LOCK, S_WAITER); // It is granted by a timer, soon after the pause
+    s_replace_lone_replica (process);
+    s_write (process, OP_PUT, S_LATE_PUT);
+    s_write (process, OP_PUT, S_LATE_PUT); // The retry is answered from the session
+    quiet_run (sim, sim->now + 2 * SIM_SECOND);
+    if (!s_writes.successes[S_FIRST_PUT] || !s_writes.successes[S_HOLDER])
+        snprintf (why, size, "a healthy lone replica does not acknowledge a write");
+    else if (part_has (&check_newest (sim)->parts[s_written_partition (sim)], process->id))
+        snprintf (why, size, "the lone replica was not replaced");
+    else if (s_writes.successes[S_LATE_PUT] || s_writes.successes[S_WAITER])
+        snprintf (why, size, "a replaced replica acknowledges %u writes and grants %u locks",
+                  s_writes.successes[S_LATE_PUT], s_writes.successes[S_WAITER]);
+    else if (s_writes.doubts[S_LATE_PUT] != 2 || s_writes.doubts[S_WAITER] != 1)
+        snprintf (why, size, "a write that was not confirmed does not get MAYBE");
+    else if (sim->failed)
+        snprintf (why, size, "%.250s", sim->why);
 }

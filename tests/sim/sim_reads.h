@@ -19,5 +19,12 @@ scenario_read_question (sim_t *sim, char *why, size_t size);
 //  Without the voters' storage actors, only a later heartbeat confirms a read.
 void
 scenario_read_heartbeat (sim_t *sim, char *why, size_t size);
+//  A partition's only replica is paused with its clock, and a recovery replaces it. It must acknowledge
+//  neither a write, nor its retry, nor a lock that it grants to a waiter.
+void
+scenario_lone_write (sim_t *sim, char *why, size_t size);
+//  Takes the replies to SIM_QUIET_CLIENT.
+void
+reads_on_reply (bytes_t body);
 
 #endif

@@ -7,6 +7,7 @@
 
 #include "sim_gateway.h"
 #include "sim_health.h"
+#include "sim_reads.h"
 #include "sim_scenario_floor.h"
 #include "sim_joined.h"
 #include "protocol/status.h"
@@ -424,8 +425,10 @@ route_reply (process_t *from, const route_t *route, bytes_t body)
     bool routed = route->via != SIM_NOBODY;
     if (route->client == SIM_HEALTH_CLIENT)
         health_judge_on_reply (sim, route, body);
-    if (route->client == SIM_QUIET_CLIENT)
+    if (route->client == SIM_QUIET_CLIENT) {
         floor_scenario_on_reply (body);
+        reads_on_reply (body);
+    }
     if (route->client == SIM_QUIET_CLIENT || route->client == SIM_HEALTH_CLIENT)
         return;
     event_t *event = event_new (routed                               ? router_on_reply

@@ -267,6 +267,9 @@ static const struct {
                     { "read_standing", scenario_stopped_clock, true },
                     { "read_question", scenario_read_question, false },
                     { "read_heartbeat", scenario_read_heartbeat, false },
+                    { "lone_write", scenario_lone_write, false },
+                    { "lone_commit", scenario_lone_write, true },
+                    { "replay_quorum", scenario_lone_write, false },
                     { "renewal_restart", s_renewal_restart, true },
                     { "renewal_voters", s_renewal_voters, true } };
 

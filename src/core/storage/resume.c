@@ -47,7 +47,7 @@ uint64_t
 storage_resume (storage_t *self, uint64_t now)
 {
     if (parking_is_empty (self))
-        return UINT64_MAX;
+        return read_quorum_must_ask (self) ? 0 : UINT64_MAX;
     uint64_t refresh = self->waiting[WAIT_CHANGES] ? poll_wait_refresh (self, now) : UINT64_MAX;
     uint64_t next = sooner (refresh, parking_turn (self, replica_lease (self, now), now));
     return read_quorum_must_ask (self) ? 0 : next;

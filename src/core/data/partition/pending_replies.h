@@ -12,7 +12,7 @@ typedef struct {
     uint32_t offset, end; // Position in the message
     uint32_t partition;   // Local index
     uint8_t kind;         // reply_dep_kind_t
-    bool confirms; // A read that the voters must confirm
+    bool confirms; // The voters must confirm it
     uint64_t id;          // Request id
     uint64_t seq;         // Log entry that must be committed before the reply may be sent; 0: none
 } reply_dep_t;

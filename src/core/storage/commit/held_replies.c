@@ -4,6 +4,7 @@
 
 #include "storage/maps/storage_state.h"
 #include "monitoring/statistics/stats.h"
+#include "read_quorum.h"
 
 //  Writes the error for a record whose outcome will not become known here.
 static void
@@ -47,15 +48,17 @@ replica_release (storage_t *self, pending_reply_t *reply)
     pending_replies_destroy (&self->replies.pending, reply);
 }
 
-//  Removes the oldest waiting record from the queue, and sets its state. A read whose data is committed may
-//  still have to wait for the voters.
+//  Removes the oldest waiting record from the queue, and sets its state. A record that is committed may still
+//  have to wait for the voters. needs_voters: it must, even if it has not asked them yet.
 static void
-s_settle (storage_t *self, waits_t *waits, pending_replies_state_t state)
+s_settle (storage_t *self, waits_t *waits, pending_replies_state_t state, bool needs_voters)
 {
     wait_t wait = waits->waits[waits->first];
     waits->first = (waits->first + 1) & (waits->room - 1);
     waits->count--;
     uint64_t question = pending_replies_question (wait.reply, wait.item);
+    if (needs_voters && !question)
+        question = read_quorum_next_question (self, pending_replies_since (wait.reply));
     if (state == PENDING_REPLIES_DONE && question > self->replies.confirmed) {
         if (waits_reserve (&self->replies.unconfirmed, 1)) {
             waits_add (&self->replies.unconfirmed, question, wait.reply, wait.item);
@@ -82,7 +85,7 @@ void
 replica_abandon (storage_t *self, partition_t *part)
 {
     while (part->waits.count)
-        s_settle (self, &part->waits, PENDING_REPLIES_REPLACE);
+        s_settle (self, &part->waits, PENDING_REPLIES_REPLACE, false);
 }
 
 void
@@ -105,8 +108,11 @@ replica_late (storage_t *self, uint64_t now)
 void
 replica_answer (storage_t *self, partition_t *part)
 {
+    //  A record may have counted on a backup that has been removed since, or be a lock's grant to a waiter.
+    bool needs_voters = part->waits.count && part->role == ROLE_PRIMARY && part->primary.others_count == 0
+                        && self->confirms_reads && !read_quorum_is_local (self) && !LEFT_OUT (lone_commit);
     while (part->waits.count && part->waits.waits[part->waits.first].seq <= part->commit)
-        s_settle (self, &part->waits, PENDING_REPLIES_DONE);
+        s_settle (self, &part->waits, PENDING_REPLIES_DONE, needs_voters);
 }
 
 void
@@ -116,7 +122,7 @@ replica_confirm_reads (storage_t *self, uint64_t question)
     if (question > self->replies.confirmed)
         self->replies.confirmed = question;
     while (waits->count && waits->waits[waits->first].seq <= question)
-        s_settle (self, waits, PENDING_REPLIES_DONE);
+        s_settle (self, waits, PENDING_REPLIES_DONE, false);
 }
 
 void
@@ -124,5 +130,5 @@ replica_abandon_reads (storage_t *self)
 {
     self->stats->withdrawn += self->replies.unconfirmed.count;
     while (self->replies.unconfirmed.count)
-        s_settle (self, &self->replies.unconfirmed, PENDING_REPLIES_REPLACE);
+        s_settle (self, &self->replies.unconfirmed, PENDING_REPLIES_REPLACE, false);
 }

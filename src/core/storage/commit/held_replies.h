@@ -21,10 +21,10 @@ replica_answer (storage_t *self, partition_t *part);
 //  Fails all waiting replies of the partition: their outcome will not become known here.
 void
 replica_abandon (storage_t *self, partition_t *part);
-//  Releases the reads that waited for that question to the voters, or for an earlier one.
+//  Releases the replies that waited for that question to the voters, or for an earlier one.
 void
 replica_confirm_reads (storage_t *self, uint64_t question);
-//  Replaces all reads that wait for the voters with TRYAGAIN.
+//  Fails all replies that wait for the voters: reads with TRYAGAIN, and writes with MAYBE.
 void
 replica_abandon_reads (storage_t *self);
 void

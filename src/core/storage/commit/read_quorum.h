@@ -7,6 +7,8 @@
 //
 //  A heartbeat that was sent after the reads proves the same once it has renewed the lease. That is slower,
 //  but needs no storage actor at the voters, which a witness lacks.
+//
+//  A write that no backup acknowledges is confirmed in the same way, and counts as a read here.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef READ_QUORUM_H_INCLUDED
 #define READ_QUORUM_H_INCLUDED

@@ -67,7 +67,7 @@ typedef struct {
     bool marks_lost; // There was no memory for a mark
     uint64_t question; // That its reads wait for (commit/read_quorum.h); 0: none
     uint64_t confirmed;  // The newest question that a majority of the voters has answered
-    waits_t unconfirmed; // The reads that wait only for their question, by its number
+    waits_t unconfirmed; // The replies that wait only for their question, by its number
     read_quorum_t quorum;
     pending_replies_t pending;
     bool has_ready; // See replica_send_ready_replies

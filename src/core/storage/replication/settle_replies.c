@@ -7,6 +7,8 @@
 //  (read_quorum.h), and with cluster.read=lease it trusts a read lease that is valid *after* the lookup.
 //  Without that lease the voters are not answering, and the read is *late*: it waits for a new, empty log
 //  entry, which a backup that has taken over would not acknowledge.
+//
+//  A write has that proof from its backups. At a lone replica, it waits for the voters too.
 //  SPDX-License-Identifier: MPL-2.0
 #include "storage/commit/barrier.h"
 #include "storage/commit/held_replies.h"

@@ -211,14 +211,24 @@ s_has_room (replies_t *replies)
     return true;
 }
 
-//  True if the voters must confirm this read (replication 6). Backups have a barrier instead, and only a poll
-//  that does not wait claims that a watch is up to date. Even a lone replica asks, because a recovery can
-//  replace it.
+//  True unless a backup has to acknowledge a new entry for this reply, which proves that the primary had not
+//  been replaced. A recorded result needs that proof too: its lock may have been granted to another client.
+static bool
+s_lacks_proof (const op_context_t *call, reply_dep_kind_t kind, bool wrote)
+{
+    if (kind == REPLY_DEP_READ)
+        return true;
+    return wrote ? call->partition->primary.others_count == 0 && !LEFT_OUT (lone_write)
+                 : !LEFT_OUT (replay_quorum);
+}
+
+//  True if the voters must confirm such a reply (replication 6). A barrier is too short for that, and the reads
+//  that follow it are confirmed. Only a poll that does not wait claims that a watch is up to date.
 static bool
 s_needs_confirmation (const op_context_t *call)
 {
     op_t op = call->request->op;
-    if (!(call->storage->confirms_reads || s_option_is (call, "confirm")) || op_has_trait (op, TRAIT_ARCHIVE)
+    if (!(call->storage->confirms_reads || s_option_is (call, "confirm")) || op == OP_BARRIER
         || call->status == ZGRID_TRYAGAIN || call->status == ZGRID_MOVED || LEFT_OUT (lease))
         return false;
     return op != OP_POLL || !(call->options.given & OPT_wait) || call->options.wait == 0;
@@ -250,7 +260,7 @@ s_mark (op_context_t *call)
         .end = (uint32_t) call->out->size,
         .partition = (uint32_t) (part - call->storage->partitions),
         .kind = (uint8_t) kind,
-        .confirms = kind == REPLY_DEP_READ && s_needs_confirmation (call),
+        .confirms = s_lacks_proof (call, kind, wrote) && s_needs_confirmation (call),
         .id = call->request->id,
         .seq = seq
     };
