@@ -48,7 +48,7 @@ SIM_SOURCES = tests/sim/sim.h tests/sim/sim_chance.c tests/sim/sim_chance.h \
     tests/sim/sim_verify.c tests/sim/sim_verify.h \
     tests/sim/sim_repair.c tests/sim/sim_repair.h \
     tests/sim/sim_stalls.c tests/sim/sim_stalls.h \
-    tests/sim/sim_reads.c tests/sim/sim_reads.h \
+    tests/sim/sim_reads.c tests/sim/sim_reads.h tests/sim/sim_stopped.c tests/sim/sim_stopped.h \
     tests/sim/sim_scale.c tests/sim/sim_scenario.c tests/sim/sim_script.c tests/lib/linear.c tests/lib/linear.h
 SIM_CPPFLAGS = -I$(top_srcdir)/tests $(CORE_CPPFLAGS)
 

@@ -10,6 +10,7 @@
 #include "sim_gateway.h"
 #include "sim_parked.h"
 #include "sim_limits.h"
+#include "sim_stopped.h"
 #include "sim_verify.h"
 #include "protocol/status.h"
 #include "sim_intents.h"
@@ -410,8 +411,10 @@ s_stop (actor_t *self, event_fn *goes_on, uint64_t late)
     process->stop_in_turn = false;
     if (process->stop_actor)
         self->stalled_until = until;
-    else
+    else {
         process->paused_until = until;
+        stopped_on_pause (process);
+    }
     sim->totals.pauses_in_turn++;
     TRACE (sim, "n%" PRIu32 " stops inside a turn for %" PRIu64 " ms", process->slot,
            process->stop_for / 1000);
@@ -585,7 +588,7 @@ s_read_rule (const process_t *process)
     if (sim->plan.trusts_leases || config_value_at (sim, CONFIG_cluster_read, process->slot))
         return READS_LEASED;
     //  Confirmed reads hide mistakes in leases, so a third of the schedules do without them.
-    return rules[sim->plan.is_random ? sim->seed % 3 : 0];
+    return rules[sim->plan.is_random ? sim->seed % (sim->plan.ingredients & WITH (stopped) ? 2 : 3) : 0];
 }
 
 void

@@ -53,6 +53,7 @@ uint64_t
     STREAM (rollbacks) \
     STREAM (routers) \
     STREAM (starts) \
+    STREAM (stopped) \
     STREAM (stutter) \
     STREAM (subscribers) \
     STREAM (threads) \

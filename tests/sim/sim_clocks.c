@@ -10,6 +10,7 @@
 
 #include "storage/replication/replica.h"
 #include "sim_rollback.h"
+#include "sim_stopped.h"
 #include "storage/maps/map.h"
 #include "protocol/slot.h"
 #include "protocol/status.h"
@@ -76,7 +77,15 @@ s_wall_time (const sim_t *sim)
 int64_t
 clocks_error (const process_t *process)
 {
+    if (!s_clocks.active)
+        return -(int64_t) stopped_wall_lag (process);
     return s_clocks.excused ? 0 : s_clocks.machines[process->slot].used_error;
+}
+
+bool
+clocks_may_be_wrong (const process_t *process)
+{
+    return !s_clocks.active || process->slot == s_clocks.wrong_slot;
 }
 
 cluster_load_time_t
@@ -118,9 +127,10 @@ clocks_turn (process_t *process)
         return true;
     sim_t *sim = process->sim;
     machine_t *machine = &s_clocks.machines[process->slot];
-    cluster_clock (process->cluster, process_local (process), s_wall_time (sim) + (uint64_t) machine->error);
+    int64_t wall_error = machine->error - (int64_t) stopped_wall_lag (process);
+    cluster_clock (process->cluster, process_local (process), s_wall_time (sim) + (uint64_t) wall_error);
     cluster_time_state_t state = cluster_time_state (process->cluster);
-    int64_t error = machine->used_error = machine->error - cluster_skew (process->cluster);
+    int64_t error = machine->used_error = wall_error - cluster_skew (process->cluster);
     if (process->slot == s_clocks.wrong_slot && state != CLUSTER_TIME_KNOWN)
         s_clocks.changed_at = s_true_time (sim);
     //  An only voter has nothing to go by if it starts, or if its clock is set. A view that a process has

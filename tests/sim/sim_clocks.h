@@ -18,6 +18,9 @@ bool
 //  How many milliseconds the cluster's time at this process is ahead of the true time.
 int64_t
     clocks_error (const process_t *process);
+//  False if another machine has a wrong clock. The cluster tolerates only one.
+bool
+    clocks_may_be_wrong (const process_t *process);
 
 //  Gives one machine of a random schedule a wrong clock, and writes and checks keys with a TTL. Call it
 //  before any process starts.

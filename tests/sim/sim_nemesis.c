@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "sim.h"
+#include "sim_stopped.h"
 
 //  ------------------------------------------------------------------------------------------------
 //  May this process die?
@@ -211,6 +212,7 @@ s_pause (sim_t *sim, process_t *victim, uint64_t low, uint64_t high)
     if (!victim || victim->paused_until >= until)
         return;
     victim->paused_until = until;
+    stopped_on_pause (victim);
     sim->totals.pauses++;
     TRACE (sim, "pause n%" PRIu32 " until %.3f", victim->slot, (double) until / 1e6);
 }
@@ -223,6 +225,7 @@ nemesis_stutter (process_t *victim)
     if (victim->paused_until + chance_between (&sim->chance.stutter, lease / 2, 8 * lease) > sim->now)
         return;
     victim->paused_until = sim->now + chance_between (&sim->chance.stutter, lease / 2, lease * 3 / 2);
+    stopped_on_pause (victim);
     sim->totals.stutters++;
     TRACE (sim, "n%" PRIu32 " freezes until %.3f", victim->slot, (double) victim->paused_until / 1e6);
 }
@@ -394,6 +397,23 @@ s_isolate (sim_t *sim, const process_t *victim, const part_t *part)
     sim->cut_until = sim->now + s_length (sim, 1700000, 3000000);
     sim->totals.isolations++;
     TRACE (sim, "n%" PRIu32 " is isolated until %.3f", victim->slot, (double) sim->cut_until / 1e6);
+}
+
+//  A primary wakes up from a long pause, and for a while only clients reach it. Otherwise it would learn of
+//  the failover within milliseconds, before its stopped clock could do any harm.
+static void
+s_pause_and_isolate (sim_t *sim)
+{
+    const view_t *view = check_newest (sim);
+    uint32_t partition = chance_below (&sim->chance.stopped, sim->plan.partitions);
+    process_t *victim = view ? process_of (sim, view->parts[partition].primary) : nullptr;
+    if (!victim || !victim->alive || sim->now < sim->cut_until || s_leaves_alone (sim, victim))
+        return;
+    s_pause (sim, victim, 1200000, 2500000);
+    network_heal (sim);
+    network_isolate (sim, victim->slot);
+    sim->cut_until = victim->paused_until + chance_between (&sim->chance.stopped, 0, 500000);
+    sim->totals.isolations++;
 }
 
 static void
@@ -618,7 +638,9 @@ s_on_step (sim_t *sim, event_t *event)
             total += s_faults[at].weight;
             chosen = chance_below (&sim->chance.faults, total) < s_faults[at].weight ? at : chosen;
         }
-    if (chosen < S_FAULTS)
+    if (sim->plan.ingredients & WITH (stopped) && chance_of (&sim->chance.stopped, 0.15))
+        s_pause_and_isolate (sim);
+    else if (chosen < S_FAULTS)
         s_faults[chosen].inject (sim);
     if (!s_has (sim, "cuts") && sim->now >= sim->cut_until) // Nothing else would end the cuts at roles
         network_heal (sim);
@@ -662,6 +684,8 @@ nemesis_stop (sim_t *sim)
                 process->actors[at].stalled_until = thaw;
         if (process->paused_until > thaw)
             process->paused_until = thaw;
+        if (process->clock_resumes_at > thaw)
+            process->clock_resumes_at = thaw;
     }
     kernel_end_pauses (sim, thaw);
     sim->faults_ended_at = sim->now;
