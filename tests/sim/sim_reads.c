@@ -11,8 +11,9 @@
 
 static constexpr uint64_t S_ROUND_TRIP = 20000; // Microseconds, with room to spare
 
-unsigned
-reads_get (actor_t *actor, uint32_t partition, uint64_t late)
+//  vote: as in a forwarded message, or 0.
+static unsigned
+s_get (actor_t *actor, uint32_t partition, uint64_t late, uint64_t vote)
 {
     process_t *process = actor->process;
     buf_t request = BUF_INIT, out = BUF_INIT;
@@ -24,7 +25,9 @@ reads_get (actor_t *actor, uint32_t partition, uint64_t late)
     wire_begin (&request);
     wire_request (&request, 1, OP_GET, bytes_str ("map"), &key, NULL, NULL);
     wire_begin (&out);
-    request_batch_t batch = { .moment = { .now = process_local (process) }, .body_size = request.size };
+    request_batch_t batch = { .moment = { .now = process_local (process) },
+                              .body_size = request.size,
+                              .vote = vote };
     bool good = wire_open (buf_bytes (&request), &batch.reader);
     bool more = storage_batch (actor->storage, &batch, &out, 1 << 20);
     assert (good && !more);
@@ -36,6 +39,12 @@ reads_get (actor_t *actor, uint32_t partition, uint64_t late)
     buf_clear (&request);
     buf_clear (&out);
     return reply.status;
+}
+
+unsigned
+reads_get (actor_t *actor, uint32_t partition, uint64_t late)
+{
+    return s_get (actor, partition, late, 0);
 }
 
 static process_t *
@@ -134,6 +143,40 @@ scenario_read_heartbeat (sim_t *sim, char *why, size_t size)
         snprintf (why, size, "a heartbeat that may be older than a read confirms it");
 }
 
+static uint64_t
+s_vote_of (const process_t *voter)
+{
+    return view_vote (lease_standing (&voter->lease), voter->id);
+}
+
+static process_t *
+s_neighbor (const process_t *process)
+{
+    return process->sim->at[(process->slot + 1) % process->sim->plan.slots];
+}
+
+static bool
+s_accepts_vote (process_t *process, uint32_t partition, uint64_t vote)
+{
+    return s_get (&process->actors[0], partition, 0, vote) == ZGRID_NOTFOUND;
+}
+
+void
+scenario_read_vote (sim_t *sim, char *why, size_t size)
+{
+    process_t *process = s_primary (sim), *sender = s_neighbor (process);
+    if (!s_accepts_vote (process, 0, s_vote_of (sender)))
+        snprintf (why, size, "a read that a voter has forwarded waits for a question");
+    else if (!s_read (process))
+        snprintf (why, size, "a vote confirms a read in another message");
+    else if (s_accepts_vote (process, 0, s_vote_of (process)))
+        snprintf (why, size, "the primary's own vote counts twice");
+    s_pause_machine (process, 4 * SIM_SECOND);
+    quiet_run (sim, process->paused_until);
+    if (s_accepts_vote (process, 0, s_vote_of (sender)))
+        snprintf (why, size, "a primary that was replaced answers a forwarded read");
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  Writes that no backup acknowledges
 
@@ -220,9 +263,11 @@ scenario_lone_write (sim_t *sim, char *why, size_t size)
     s_write (process, OP_PUT, S_FIRST_PUT);
     s_write (process, OP_LOCK, S_HOLDER);
     s_write (process, OP_LOCK, S_WAITER); // It is granted by a timer, soon after the pause
+    uint64_t old_vote = s_vote_of (s_neighbor (process));
     s_replace_lone_replica (process);
     s_write (process, OP_PUT, S_LATE_PUT);
     s_write (process, OP_PUT, S_LATE_PUT); // The retry is answered from the session
+    bool shows_data = s_accepts_vote (process, s_written_partition (sim), old_vote);
     quiet_run (sim, sim->now + 2 * SIM_SECOND);
     if (!s_writes.successes[S_FIRST_PUT] || !s_writes.successes[S_HOLDER])
         snprintf (why, size, "a healthy lone replica does not acknowledge a write");
@@ -231,6 +276,8 @@ scenario_lone_write (sim_t *sim, char *why, size_t size)
     else if (s_writes.successes[S_LATE_PUT] || s_writes.successes[S_WAITER])
         snprintf (why, size, "a replaced replica acknowledges %u writes and grants %u locks",
                   s_writes.successes[S_LATE_PUT], s_writes.successes[S_WAITER]);
+    else if (shows_data)
+        snprintf (why, size, "a replaced replica answers a read that was forwarded before its pause");
     else if (s_writes.doubts[S_LATE_PUT] != 2 || s_writes.doubts[S_WAITER] != 1)
         snprintf (why, size, "a write that was not confirmed does not get MAYBE");
     else if (sim->failed)

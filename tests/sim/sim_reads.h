@@ -19,6 +19,9 @@ scenario_read_question (sim_t *sim, char *why, size_t size);
 //  Without the voters' storage actors, only a later heartbeat confirms a read.
 void
 scenario_read_heartbeat (sim_t *sim, char *why, size_t size);
+//  A forwarded read needs no question, unless its sender knows a later standing.
+void
+scenario_read_vote (sim_t *sim, char *why, size_t size);
 //  A partition's only replica is paused with its clock, and a recovery replaces it. It must acknowledge
 //  neither a write, nor its retry, nor a lock that it grants to a waiter.
 void

@@ -453,6 +453,7 @@ router_start (process_t *self)
 {
     forward_config_t config = {
         .self = self->id,
+        .lease = &self->lease,
         .window_records = config_value_at (self->sim, CONFIG_limits_window_records, self->slot),
         .window_bytes = config_value_at (self->sim, CONFIG_limits_window_bytes, self->slot),
         .silence = 200,

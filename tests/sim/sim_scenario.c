@@ -267,6 +267,8 @@ static const struct {
                     { "read_standing", scenario_stopped_clock, true },
                     { "read_question", scenario_read_question, false },
                     { "read_heartbeat", scenario_read_heartbeat, false },
+                    { "read_vote", scenario_read_vote, false },
+                    { "lone_vote", scenario_lone_write, false },
                     { "lone_write", scenario_lone_write, false },
                     { "lone_commit", scenario_lone_write, true },
                     { "replay_quorum", scenario_lone_write, false },

@@ -326,6 +326,7 @@ bool
 router_join (router_t *self, const router_actor_args_t *given, buf_t *why)
 {
     forward_config_t config = { .self = given->node,
+                                .lease = given->lease,
                                 .slow = given->slow_ms,
                                 .gateway_deadline = given->gateway ? given->gateway->config.deadline : 0,
                                 .window_records = given->client_socket.flow.window_records,

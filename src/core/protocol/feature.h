@@ -14,7 +14,7 @@ enum {
     FEATURE_QUEUE_MOVES = 8, // A gateway moves leased jobs, and marks writes that keep a queue's jobs
     FEATURE_REPLICA_FLOOR = 8, // The view fields `floor` and `floor_wanted`
     FEATURE_MIRRORED_MAPS = 8, // The map setting `mirrored`, and the option `mirror`
-    FEATURE_READ_QUORUM = 8, // CONFIRM and CONFIRMED; reads are confirmed by default
+    FEATURE_READ_QUORUM = 8, // CONFIRM, CONFIRMED and the option vote; reads are confirmed by default
 };
 
 #endif

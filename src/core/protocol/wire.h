@@ -188,7 +188,7 @@ typedef struct {
     bytes_t match, read, regex, into, type, publication, origin;
     uint64_t wait, sync;
     uint64_t fence, offset, far, result, cause, after, delay, attempts, ticket, asof, owner, stored, sent;
-    uint64_t instance, step;
+    uint64_t instance, step, vote;
     value_t session;
 } options_t;
 

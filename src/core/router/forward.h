@@ -26,6 +26,7 @@
 #ifndef FORWARD_H_INCLUDED
 #define FORWARD_H_INCLUDED
 
+#include "cluster/view/lease.h"
 #include "cluster/view/view.h"
 #include "router/transactions/commit.h"
 #include "data/partition/dedup.h"
@@ -53,6 +54,7 @@ typedef struct {
     uint64_t linger;         // How long replies wait for others of their group: 2
     uint64_t slow;           // Requests that take this long are passed to forward_port_t.slow. 0: none is
     uint8_t seed[HASH_SEED_SIZE]; // Random
+    const lease_t *lease;         // This member's. nullptr: forwarded reads carry no vote
 } forward_config_t;
 
 //  This many scripts in one batch take far longer than waking their storage actor, so the router leaves them

@@ -2,6 +2,8 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "forward_impl.h"
 
+#include "protocol/feature.h"
+
 #define S_WITH_ID INT64_MAX // No record has this ID, so a refusal of WITH is ignored
 
 bool
@@ -25,15 +27,29 @@ record_set_id (forward_t *self, forward_record_t *record, uint64_t id)
     hash_table_add (&self->sent, &record->link);
 }
 
-void
-body_begin (forward_t *self, bool is_mixed)
+//  With up to three voters, this member's vote and the primary's own are a majority, so the primary need not ask
+//  anybody (replication 6). It is cast now, after the reads have arrived. Returns 0 if it would not help.
+static uint64_t
+s_vote (const forward_t *self, const target_t *target)
 {
-    static const options_t split = { .given = OPT_split };
+    if (!self->config.lease || target->node == self->config.self || self->view->voters_count > 3
+        || self->view->level < FEATURE_READ_QUORUM)
+        return 0;
+    uint64_t standing = lease_standing (self->config.lease);
+    return standing ? view_vote (standing, self->config.self) : 0;
+}
+
+void
+body_begin (forward_t *self, const target_t *target, bool is_mixed, bool has_reads)
+{
+    uint64_t vote = has_reads ? s_vote (self, target) : 0;
     buf_reset (&self->body);
     wire_begin (&self->body);
+    if (!is_mixed && !vote)
+        return;
     //  No client should wait for another one's commit.
-    if (is_mixed)
-        wire_request (&self->body, S_WITH_ID, OP_WITH, bytes_of (NULL, 0), NULL, NULL, &split);
+    const options_t options = { .given = (is_mixed ? OPT_split : 0) | (vote ? OPT_vote : 0), .vote = vote };
+    wire_request (&self->body, S_WITH_ID, OP_WITH, bytes_of (NULL, 0), NULL, NULL, &options);
 }
 
 bool

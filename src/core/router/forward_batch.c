@@ -419,6 +419,15 @@ s_encode (forward_t *self, s_item_t *item, uint64_t id, uint64_t age, buf_t *out
     return true;
 }
 
+static bool
+s_has_reads (const forward_batch_t *batch)
+{
+    for (const s_item_t *item = batch->items; item < batch->items + batch->count; item++)
+        if (!item->writes)
+            return true;
+    return false;
+}
+
 //  Returns false, and leaves the batch as it was, if it cannot be sent now.
 static bool
 s_send (forward_t *self, forward_batch_t *batch, uint64_t now)
@@ -428,7 +437,7 @@ s_send (forward_t *self, forward_batch_t *batch, uint64_t now)
     if (age >= s_lifetime (self)
         || (self->port.ready && !self->port.ready (self->port.arg, target->node, target->actor)))
         return false;
-    body_begin (self, batch->pending > 1);
+    body_begin (self, target, batch->pending > 1, s_has_reads (batch));
     if (!buf_reserve (&self->body, batch->data.size + (size_t) batch->count * S_ITEM_OVERHEAD))
         return false;
     self->last_number += batch->count;

@@ -503,9 +503,10 @@ record_note_sent (forward_t *self, forward_record_t *record, const target_t *tar
 //  Returns the time until which a transfer explains that a record has no reply. It may be in the past.
 uint64_t
 record_transfer_until (const forward_t *self, const forward_record_t *record);
-//  Starts self->body. is_mixed: its requests may come from several clients.
+//  Starts self->body. is_mixed: its requests may come from several clients. has_reads: some of them are
+//  reads that go straight to the target.
 void
-body_begin (forward_t *self, bool is_mixed);
+body_begin (forward_t *self, const target_t *target, bool is_mixed, bool has_reads);
 //  Sends or executes self->body, through the member `detour` unless that is 0. False: nothing was sent.
 bool
 body_send (forward_t *self, const target_t *target, node_id_t detour, uint64_t mark, bool is_slow);

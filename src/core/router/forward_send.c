@@ -233,8 +233,9 @@ s_fill (forward_t *self, const target_t *target, bool relayed, uint64_t now, boo
 {
     forward_record_t *last = NULL, *record = TAILQ_FIRST (&target->due);
     uint32_t count = 0, scripts = 0;
-    body_begin (self,
-                (record->mark == 0 || s_is_decision (record)) && TAILQ_NEXT (record, in_due) && !relayed);
+    bool is_mixed = (record->mark == 0 || s_is_decision (record)) && TAILQ_NEXT (record, in_due);
+    bool begins_with_read = !record->write && record->served_by == SERVED_BY_PRIMARY;
+    body_begin (self, target, is_mixed && !relayed, begins_with_read && !relayed);
     TAILQ_FOREACH (record, &target->due, in_due) {
         uint64_t size = record->elements_size + record->pairs_size + 128;
         bool full = count >= self->config.body_records || self->body.size + size > self->config.body_bytes;

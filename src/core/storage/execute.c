@@ -243,6 +243,8 @@ s_with (op_context_t *call)
         batch->deadline = options->deadline;
     if (options->given & OPT_sent)
         batch->sent = options->sent;
+    if (options->given & OPT_vote)
+        batch->vote = options->vote;
     if (options->given & OPT_split)
         batch->split = true;
 }

@@ -372,6 +372,13 @@ bool
 uint64_t
     view_standing (const view_t *self);
 
+//  The option `vote`, by which a voter says that its accepted view has this standing. It is never 0.
+static inline uint64_t
+view_vote (uint64_t standing, node_id_t voter)
+{
+    return hash_mix (standing + voter) | 1;
+}
+
 //  The role of a node in a partition.
 typedef enum { ROLE_NONE, ROLE_PRIMARY, ROLE_BACKUP, ROLE_LEARNER } role_t;
 role_t

@@ -117,6 +117,28 @@ read_quorum_is_local (const storage_t *self)
     return self->cluster.alone || lease_is_endless (self->lease) || s_is_confirmed (self, UINT64_MAX);
 }
 
+typedef struct {
+    const storage_t *storage;
+    uint64_t vote;
+} s_ballot_t;
+
+//  A view_has_fn.
+static bool
+s_has_voted (const void *arg, node_id_t id)
+{
+    const s_ballot_t *ballot = arg;
+    const storage_t *self = ballot->storage;
+    uint64_t standing = self->replies.quorum.standing;
+    return id == self->cluster.self ? s_vouches_for (self, standing)
+                                    : standing && HOLDS (read_vote, ballot->vote == view_vote (standing, id));
+}
+
+bool
+read_quorum_is_reached_by (const storage_t *self, uint64_t vote)
+{
+    return self->cluster.view && view_quorum (self->cluster.view, s_has_voted, &(s_ballot_t) { self, vote });
+}
+
 uint64_t
 read_quorum_next_question (storage_t *self, uint64_t now)
 {

@@ -123,6 +123,7 @@ typedef struct {
     uint64_t ack;
     uint64_t deadline; // Milliseconds after arrival; 0: as in each record
     uint64_t sent;     // The option of that name, or 0
+    uint64_t vote;     // Likewise
     bool split; // The records come from several clients, so no reply waits for another one (option `split`)
     //  The destination of delayed replies (LOCK), as with storage_hold; such a record adds nothing to `out`,
     //  its reply is a separate message. before NULL: delayed replies are impossible, and records that would

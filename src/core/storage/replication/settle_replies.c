@@ -131,11 +131,15 @@ storage_settle (storage_t *self, request_batch_t *batch, buf_t *out, uint64_t no
     if (!replica_read_lease (self, now))
         s_settle_late_reads (self, out, now);
     bool any = false, asks = false;
+    bool has_votes = batch->vote && read_quorum_is_reached_by (self, batch->vote);
     for (uint32_t index = 0; index < self->replies.mark_count; index++) {
         reply_dep_t *mark = &self->replies.marks[index];
         partition_t *part = &self->partitions[mark->partition];
         if (mark->seq > part->commit && part->primary.others_count == 0)
             replica_advance (self, part, now); // A single copy commits under its lease
+        //  A lone replica may have been replaced since the vote, and have executed writes that will be lost.
+        if (has_votes && mark->kind == REPLY_DEP_READ && HOLDS (lone_vote, part->primary.others_count))
+            mark->confirms = false;
         mark->confirms = mark->confirms && (asks || !read_quorum_is_local (self));
         asks = asks || mark->confirms;
         self->replies.mark_waits[index] = mark->seq > part->commit || mark->confirms;

@@ -211,8 +211,8 @@ s_has_room (replies_t *replies)
     return true;
 }
 
-//  True unless a backup has to acknowledge a new entry for this reply, which proves that the primary had not
-//  been replaced. A recorded result needs that proof too: its lock may have been granted to another client.
+//  True unless a backup has to acknowledge a new entry for this reply, which proves that no backup had
+//  taken over. A recorded result needs that proof too: its lock may have been granted to another client.
 static bool
 s_lacks_proof (const op_context_t *call, reply_dep_kind_t kind, bool wrote)
 {
