@@ -82,9 +82,8 @@ s_ask_redis (int fd, const char *command)
 
 //  A number of STATS.
 static uint64_t
-s_stat (const char *name)
+s_stat_at (zgrid_client_t *client, const char *name)
 {
-    zgrid_client_t *client = s_remote ();
     zgrid_entry_t entry;
     ck_assert_int_eq (zgrid_client_call (client, "STATS", "", NULL, NULL, NULL, &entry), ZGRID_OK);
     const char *found = memmem (entry.value.data, entry.value.size, name, strlen (name));
@@ -93,8 +92,16 @@ s_stat (const char *name)
     mp_reader_t reader = mp_of (bytes_of (found + strlen (name), entry.value.size - skip));
     mp_token_t token;
     ck_assert (mp_next (&reader, &token) && token.kind == MP_INT);
-    zgrid_client_destroy (&client);
     return (uint64_t) token.integer;
+}
+
+static uint64_t
+s_stat (const char *name)
+{
+    zgrid_client_t *client = s_remote ();
+    uint64_t number = s_stat_at (client, name);
+    zgrid_client_destroy (&client);
+    return number;
 }
 
 TEST_CASE ("borrow", .timeout = TEST_TIMEOUT);
@@ -347,6 +354,43 @@ TEST (members_answer_at_once_what_needs_no_other)
         ck_assert_mem_eq (entry.value.data, value, strlen (value));
     }
     ck_assert_uint_ge (s_stat ("borrowed"), before + 50);
+    zgrid_client_destroy (&client);
+    zgrid_node_destroy (&s_other);
+    zgrid_node_destroy (&s_node);
+}
+
+//  Reads a missing key in one of the ways that an embedded client has.
+static void
+s_read_missing (zgrid_client_t *client, int number, int way)
+{
+    char text[16];
+    snprintf (text, sizeof text, "key-%d", number);
+    const zgrid_bytes_t keys[] = { zgrid_str (text), zgrid_str (text) };
+    zgrid_entry_t entries[2];
+    if (way == 0)
+        (void) zgrid_client_get (client, "m", keys[0], nullptr, entries);
+    else if (way == 1)
+        ck_assert_int_eq (zgrid_client_mget (client, "m", keys, 2, entries), ZGRID_OK);
+    else
+        (void) zgrid_client_call (client, "TTL", "m", keys, nullptr, nullptr, entries);
+    ck_assert_int_eq (entries[0].status, ZGRID_NOTFOUND);
+}
+
+TEST_LOOP (an_embedded_member_asks_the_voters_but_a_standalone_node_does_not, 0, 3)
+{
+    s_start ("yes");
+    zgrid_client_t *client = s_embedded ();
+    s_read_missing (client, 0, _i);
+    ck_assert_uint_eq (s_stat_at (client, "read_questions"), 0);
+    zgrid_client_destroy (&client);
+    s_start_other (); // It has no vote
+    ck_assert_int_eq (zgrid_node_client (s_other, &client), ZGRID_OK);
+    //  It forwards its reads until it has become the primary of some partitions.
+    for (int number = 0; s_stat_at (client, "read_questions") < 20; number++) {
+        uint64_t before = s_stat_at (client, "read_questions") + s_stat_at (client, "forwarded");
+        s_read_missing (client, number, _i);
+        ck_assert_uint_gt (s_stat_at (client, "read_questions") + s_stat_at (client, "forwarded"), before);
+    }
     zgrid_client_destroy (&client);
     zgrid_node_destroy (&s_other);
     zgrid_node_destroy (&s_node);

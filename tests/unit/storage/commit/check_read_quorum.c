@@ -97,6 +97,21 @@ TEST (a_read_of_an_uncommitted_write_needs_both_the_commit_and_the_voters)
     ck_assert_uint_eq (s_status (2), ZGRID_OK);
 }
 
+TEST (a_write_that_loses_its_last_backup_waits_for_the_voters)
+{
+    s_open (READS_DEFAULT, 2, FEATURE_READ_QUORUM);
+    s_copies.cut[0][1] = s_copies.cut[0][2] = true;
+    copies_ask (&s_copies, 0, &(copies_ask_t) { .op = OP_PUT, .id = 1, .key = "key", .value = "v" });
+    part_remove (copies_part (&s_copies), 2);
+    copies_part (&s_copies)->epoch++;
+    s_publish ();
+    copies_run (&s_copies, 50);
+    ck_assert_uint_eq (s_status (1), S_WAITS);
+    s_copies.cut[0][2] = false;
+    copies_run (&s_copies, 200);
+    ck_assert_uint_eq (s_status (1), ZGRID_OK);
+}
+
 TEST_LOOP (a_member_that_may_have_been_replaced_withdraws_its_reads, 0, 3)
 {
     s_open (READS_DEFAULT, 3, FEATURE_READ_QUORUM);
