@@ -27,8 +27,8 @@ record_set_id (forward_t *self, forward_record_t *record, uint64_t id)
     hash_table_add (&self->sent, &record->link);
 }
 
-//  With up to three voters, this member's vote and the primary's own are a majority, so the primary need not ask
-//  anybody (replication 6). It is cast now, after the reads have arrived. Returns 0 if it would not help.
+//  With up to three voters, this member's vote and the primary's own are a majority, so the primary need not
+//  ask anybody (replication 6). It is cast now, after the reads have arrived. Returns 0 if it would not help.
 static uint64_t
 s_vote (const forward_t *self, const target_t *target)
 {

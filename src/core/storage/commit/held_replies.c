@@ -2,9 +2,31 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "held_replies.h"
 
+#include <sys/param.h>
+
+#include "base/fault_rules.h"
 #include "storage/maps/storage_state.h"
 #include "monitoring/statistics/stats.h"
-#include "read_quorum.h"
+
+bool
+replica_votes_alone (const storage_t *self)
+{
+    const read_quorum_t *quorum = &self->replies.quorum;
+    if (self->cluster.alone || lease_is_endless (self->lease) || LEFT_OUT (read_quorum))
+        return true;
+    return quorum->voters_count == 1 && quorum->voters[0].id == self->cluster.self && quorum->standing
+           && lease_standing (self->lease) == quorum->standing;
+}
+
+uint64_t
+replica_next_question (storage_t *self, uint64_t now)
+{
+    read_quorum_t *quorum = &self->replies.quorum;
+    uint64_t unused = LEFT_OUT (read_question) ? quorum->asked : quorum->asked + 1;
+    uint64_t timed = LEFT_OUT (read_question) ? 1 : now << QUESTION_TIME_SHIFT;
+    quorum->wanted = MAX (MAX (quorum->wanted, unused), timed);
+    return quorum->wanted;
+}
 
 //  Writes the error for a record whose outcome will not become known here.
 static void
@@ -58,7 +80,7 @@ s_settle (storage_t *self, waits_t *waits, pending_replies_state_t state, bool n
     waits->count--;
     uint64_t question = pending_replies_question (wait.reply, wait.item);
     if (needs_voters && !question)
-        question = read_quorum_next_question (self, pending_replies_since (wait.reply));
+        question = replica_next_question (self, pending_replies_since (wait.reply));
     if (state == PENDING_REPLIES_DONE && question > self->replies.confirmed) {
         if (waits_reserve (&self->replies.unconfirmed, 1)) {
             waits_add (&self->replies.unconfirmed, question, wait.reply, wait.item);
@@ -110,7 +132,7 @@ replica_answer (storage_t *self, partition_t *part)
 {
     //  A record may have counted on a backup that has been removed since, or be a lock's grant to a waiter.
     bool needs_voters = part->waits.count && part->role == ROLE_PRIMARY && part->primary.others_count == 0
-                        && self->confirms_reads && !read_quorum_is_local (self) && !LEFT_OUT (lone_commit);
+                        && self->confirms_reads && !replica_votes_alone (self) && !LEFT_OUT (lone_commit);
     while (part->waits.count && part->waits.waits[part->waits.first].seq <= part->commit)
         s_settle (self, &part->waits, PENDING_REPLIES_DONE, needs_voters);
 }

@@ -9,6 +9,16 @@
 #define REPLICA_LATE 20        // Milliseconds until a reply is sent without its uncommitted records
 #define REPLICA_GIVE_UP 5000 // Milliseconds until the outcome of uncommitted records is reported as unknown
 
+//  The number of a question to the voters (read_quorum.h) is its millisecond, and then a counter.
+static constexpr unsigned QUESTION_TIME_SHIFT = 10;
+
+//  True if this member can confirm a reply on the spot, because it is the only voter.
+[[nodiscard]] bool
+replica_votes_alone (const storage_t *self);
+//  Returns the question that a reply has to wait for if its request had arrived by `now`.
+[[nodiscard]] uint64_t
+replica_next_question (storage_t *self, uint64_t now);
+
 //  Sends the ready records of the replies that are split (request_batch_t.split).
 void
 replica_send_ready_replies (storage_t *self);

@@ -9,7 +9,6 @@
 #include "held_replies.h"
 #include "replicated_log.h"
 
-static constexpr unsigned S_TIME_SHIFT = 10;   // A question's number is its millisecond, and then a counter
 static constexpr uint64_t S_PATIENCE_MS = 10;  // After this time without an answer, all voters are asked
 static constexpr uint64_t S_COMPARE_MS = 100;  // All voters are asked this often, to find the quickest ones
 static constexpr uint64_t S_LEASE_POLL_MS = 1; // No message announces a renewal of the lease
@@ -111,12 +110,6 @@ read_quorum_follow_view (storage_t *self, bool was_suspected)
 //  ------------------------------------------------------------------------------------------------
 //  Questions
 
-bool
-read_quorum_is_local (const storage_t *self)
-{
-    return self->cluster.alone || lease_is_endless (self->lease) || s_is_confirmed (self, UINT64_MAX);
-}
-
 typedef struct {
     const storage_t *storage;
     uint64_t vote;
@@ -137,15 +130,6 @@ bool
 read_quorum_is_reached_by (const storage_t *self, uint64_t vote)
 {
     return self->cluster.view && view_quorum (self->cluster.view, s_has_voted, &(s_ballot_t) { self, vote });
-}
-
-uint64_t
-read_quorum_next_question (storage_t *self, uint64_t now)
-{
-    read_quorum_t *quorum = &self->replies.quorum;
-    uint64_t unused = LEFT_OUT (read_question) ? quorum->asked : quorum->asked + 1;
-    quorum->wanted = MAX (MAX (quorum->wanted, unused), LEFT_OUT (read_question) ? 1 : now << S_TIME_SHIFT);
-    return quorum->wanted;
 }
 
 static void
@@ -244,7 +228,8 @@ s_count_heartbeat (storage_t *self)
 {
     uint64_t sent_at = lease_renewed_from (self->lease, self->cluster.generation) + LEFT_OUT (read_heartbeat);
     if (sent_at && self->replies.quorum.standing)
-        replica_confirm_reads (self, sooner ((sent_at << S_TIME_SHIFT) - 1, self->replies.quorum.asked));
+        replica_confirm_reads (self,
+                               sooner ((sent_at << QUESTION_TIME_SHIFT) - 1, self->replies.quorum.asked));
 }
 
 static bool
@@ -265,7 +250,7 @@ read_quorum_tick (storage_t *self, uint64_t now)
     read_quorum_t *quorum = &self->replies.quorum;
     if (self->replies.confirmed >= quorum->wanted)
         return UINT64_MAX;
-    if (read_quorum_is_local (self))
+    if (replica_votes_alone (self))
         replica_confirm_reads (self, quorum->asked = quorum->wanted);
     s_count_heartbeat (self);
     if (!replica_lease (self, now) || !quorum->standing) {
@@ -281,7 +266,7 @@ read_quorum_tick (storage_t *self, uint64_t now)
         return S_PATIENCE_MS;
     //  The beacon ignores a second request within one millisecond, so the last one may need repeating.
     if (now > quorum->heartbeat_at
-        && (quorum->heartbeat_at <= quorum->wanted >> S_TIME_SHIFT
+        && (quorum->heartbeat_at <= quorum->wanted >> QUESTION_TIME_SHIFT
             || now >= quorum->heartbeat_at + S_PATIENCE_MS)) {
         quorum->heartbeat_at = now;
         self->cluster.port.ask (self->cluster.port.arg, PEER_HB, &(request_msg_t) {});

@@ -20,18 +20,10 @@
 void
 read_quorum_follow_view (storage_t *self, bool was_suspected);
 
-//  True if this member can confirm a read on the spot, because it is the only voter.
-[[nodiscard]] bool
-read_quorum_is_local (const storage_t *self);
-
-//  True if this member and the one that has forwarded a message with this `vote` are a majority. That confirms
-//  only the reads in that message, because others may have begun after the vote was cast.
+//  True if this member and the one that has forwarded a message with this `vote` are a majority. That
+//  confirms only the reads in that message, because others may have begun after the vote was cast.
 [[nodiscard]] bool
 read_quorum_is_reached_by (const storage_t *self, uint64_t vote);
-
-//  Returns the question that reads have to wait for if they arrived by `now`.
-[[nodiscard]] uint64_t
-read_quorum_next_question (storage_t *self, uint64_t now);
 
 //  True if reads wait for a question that has not been sent yet.
 [[nodiscard]] bool

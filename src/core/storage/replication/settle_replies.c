@@ -78,7 +78,7 @@ storage_answers (storage_t *self, mp_reader_t records, uint64_t now)
 {
     request_t request;
     self->cluster.now = now;
-    if (self->ap || (self->confirms_reads && !read_quorum_is_local (self)))
+    if (self->ap || (self->confirms_reads && !replica_votes_alone (self)))
         return false;
     while (wire_next_request (&records, &request) == WIRE_RECORD) {
         if (request.op == OP_WITH)
@@ -140,12 +140,12 @@ storage_settle (storage_t *self, request_batch_t *batch, buf_t *out, uint64_t no
         //  A lone replica may have been replaced since the vote, and have executed writes that will be lost.
         if (has_votes && mark->kind == REPLY_DEP_READ && HOLDS (lone_vote, part->primary.others_count))
             mark->confirms = false;
-        mark->confirms = mark->confirms && (asks || !read_quorum_is_local (self));
+        mark->confirms = mark->confirms && (asks || !replica_votes_alone (self));
         asks = asks || mark->confirms;
         self->replies.mark_waits[index] = mark->seq > part->commit || mark->confirms;
         any = any || self->replies.mark_waits[index];
     }
-    self->replies.question = asks ? read_quorum_next_question (self, now) : 0;
+    self->replies.question = asks ? replica_next_question (self, now) : 0;
     return any ? STORAGE_WAIT : STORAGE_SEND;
 }
 

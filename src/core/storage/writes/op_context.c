@@ -222,8 +222,8 @@ s_lacks_proof (const op_context_t *call, reply_dep_kind_t kind, bool wrote)
                  : !LEFT_OUT (replay_quorum);
 }
 
-//  True if the voters must confirm such a reply (replication 6). A barrier is too short for that, and the reads
-//  that follow it are confirmed. Only a poll that does not wait claims that a watch is up to date.
+//  True if the voters must confirm such a reply (replication 6). A barrier is too short for that, and the
+//  reads that follow it are confirmed. Only a poll that does not wait claims that a watch is up to date.
 static bool
 s_needs_confirmation (const op_context_t *call)
 {
