@@ -2,7 +2,7 @@
 #  zgridd-prepare.sh: runs as root before each start of zgridd.service, and creates the user zgrid if there is
 #  none.
 #
-#  Up to release 0.4, the unit had DynamicUser=yes, which made /var/lib/zgrid a link to /var/lib/private/zgrid.
+#  An older unit had DynamicUser=yes, which made /var/lib/zgrid a link to /var/lib/private/zgrid.
 #  systemd moves such a directory back automatically. If it is on another file system, however, systemd deletes
 #  the link and then fails, and the next start would find no data. This script bind-mounts it instead.
 #  SPDX-License-Identifier: MPL-2.0

@@ -7,6 +7,7 @@
 
 #include "sim_gateway.h"
 #include "sim_health.h"
+#include "sim_reads.h"
 #include "sim_scenario_floor.h"
 #include "sim_scenario_parts.h"
 #include "sim_joined.h"
@@ -429,8 +430,10 @@ route_reply (process_t *from, const route_t *route, bytes_t body)
     bool routed = route->via != SIM_NOBODY;
     if (route->client == SIM_HEALTH_CLIENT)
         health_judge_on_reply (sim, route, body);
-    if (route->client == SIM_QUIET_CLIENT)
+    if (route->client == SIM_QUIET_CLIENT) {
         floor_scenario_on_reply (body);
+        reads_on_reply (body);
+    }
     if (route->client == SIM_QUIET_CLIENT || route->client == SIM_HEALTH_CLIENT)
         return;
     event_t *event = event_new (routed                               ? router_on_reply
@@ -455,6 +458,7 @@ router_start (process_t *self)
 {
     forward_config_t config = {
         .self = self->id,
+        .lease = &self->lease,
         .window_records = config_value_at (self->sim, CONFIG_limits_window_records, self->slot),
         .window_bytes = config_value_at (self->sim, CONFIG_limits_window_bytes, self->slot),
         .silence = 200,

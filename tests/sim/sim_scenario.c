@@ -268,6 +268,11 @@ static const struct {
                     { "read_question", scenario_read_question, false },
                     { "read_heartbeat", scenario_read_heartbeat, false },
                     { "quiet_epoch", scenario_read_across_wipe, false },
+                    { "read_vote", scenario_read_vote, false },
+                    { "lone_vote", scenario_lone_write, false },
+                    { "lone_write", scenario_lone_write, false },
+                    { "lone_commit", scenario_lone_write, true },
+                    { "replay_quorum", scenario_lone_write, false },
                     { "renewal_restart", s_renewal_restart, true },
                     { "renewal_voters", s_renewal_voters, true } };
 

@@ -7,6 +7,8 @@
 //
 //  A heartbeat that was sent after the reads proves the same once it has renewed the lease. That is slower,
 //  but needs no storage actor at the voters, which a witness lacks.
+//
+//  A write that no backup acknowledges is confirmed in the same way, and counts as a read here.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef READ_QUORUM_H_INCLUDED
 #define READ_QUORUM_H_INCLUDED
@@ -18,13 +20,10 @@
 void
 read_quorum_follow_view (storage_t *self, bool was_suspected);
 
-//  True if this member can confirm a read on the spot, because it is the only voter.
+//  True if this member and the one that has forwarded a message with this `vote` are a majority. That
+//  confirms only the reads in that message, because others may have begun after the vote was cast.
 [[nodiscard]] bool
-read_quorum_is_local (const storage_t *self);
-
-//  Returns the question that reads have to wait for if they arrived by `now`.
-[[nodiscard]] uint64_t
-read_quorum_next_question (storage_t *self, uint64_t now);
+read_quorum_is_reached_by (const storage_t *self, uint64_t vote);
 
 //  True if reads wait for a question that has not been sent yet.
 [[nodiscard]] bool

@@ -7,6 +7,8 @@
 //  (read_quorum.h), and with cluster.read=lease it trusts a read lease that is valid *after* the lookup.
 //  Without that lease the voters are not answering, and the read is *late*: it waits for a new, empty log
 //  entry, which a backup that has taken over would not acknowledge.
+//
+//  A write has that proof from its backups. At a lone replica, it waits for the voters too.
 //  SPDX-License-Identifier: MPL-2.0
 #include "storage/commit/barrier.h"
 #include "storage/commit/held_replies.h"
@@ -76,7 +78,7 @@ storage_answers (storage_t *self, mp_reader_t records, uint64_t now)
 {
     request_t request;
     self->cluster.now = now;
-    if (self->ap || (self->confirms_reads && !read_quorum_is_local (self)))
+    if (self->ap || (self->confirms_reads && !replica_votes_alone (self)))
         return false;
     while (wire_next_request (&records, &request) == WIRE_RECORD) {
         if (request.op == OP_WITH)
@@ -129,17 +131,21 @@ storage_settle (storage_t *self, request_batch_t *batch, buf_t *out, uint64_t no
     if (!replica_read_lease (self, now))
         s_settle_late_reads (self, out, now);
     bool any = false, asks = false;
+    bool has_votes = batch->vote && read_quorum_is_reached_by (self, batch->vote);
     for (uint32_t index = 0; index < self->replies.mark_count; index++) {
         reply_dep_t *mark = &self->replies.marks[index];
         partition_t *part = &self->partitions[mark->partition];
         if (mark->seq > part->commit && part->primary.others_count == 0)
             replica_advance (self, part, now); // A single copy commits under its lease
-        mark->confirms = mark->confirms && (asks || !read_quorum_is_local (self));
+        //  A lone replica may have been replaced since the vote, and have executed writes that will be lost.
+        if (has_votes && mark->kind == REPLY_DEP_READ && HOLDS (lone_vote, part->primary.others_count))
+            mark->confirms = false;
+        mark->confirms = mark->confirms && (asks || !replica_votes_alone (self));
         asks = asks || mark->confirms;
         self->replies.mark_waits[index] = mark->seq > part->commit || mark->confirms;
         any = any || self->replies.mark_waits[index];
     }
-    self->replies.question = asks ? read_quorum_next_question (self, now) : 0;
+    self->replies.question = asks ? replica_next_question (self, now) : 0;
     return any ? STORAGE_WAIT : STORAGE_SEND;
 }
 
