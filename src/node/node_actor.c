@@ -48,8 +48,9 @@ s_settings_result (node_actor_t *self, int status, const char *why)
     if (s_result (self, status, why) == ZGRID_OK || self->node->running)
         return;
     size_t used = strlen (self->settings_errors);
-    (void) !snprintf (self->settings_errors + used, S_ERROR_MAX - used, "%s%s", used ? "\n" : "",
-                      self->error);
+    if (snprintf (self->settings_errors + used, S_ERROR_MAX - used, "%s%s", used ? "\n" : "", self->error)
+        < 0)
+        self->settings_errors[used] = 0;
     self->settings_status = status;
 }
 
