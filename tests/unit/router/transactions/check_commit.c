@@ -32,6 +32,7 @@ static uint32_t s_count;
 static uint32_t *s_tags;
 static uint64_t s_serial;
 static bool s_alive; // The owner of all transactions is a member
+static bool s_answers_early;
 
 static void
 s_set_up (void)
@@ -40,6 +41,7 @@ s_set_up (void)
     s_tags = intent_tags (S_PARTITIONS);
     s_count = 0;
     s_alive = true;
+    s_answers_early = false;
 }
 
 static void
@@ -150,6 +152,7 @@ s_start (s_work_t *self)
     commit_request_t request = { .conditions = self->c,
                                  .records = self->r,
                                  .slice_bytes = self->is_sliced,
+                                 .may_answer_early = s_answers_early,
                                  .until = s_rig.moment.now + 5000 };
     self->commit = commit_new (&port, ++s_serial, &request, s_rig.moment.now);
     buf_clear (&self->conditions);
@@ -215,8 +218,9 @@ s_intents (void)
 TEST_CASE ("transactions over partitions", .setup = s_set_up, .teardown = s_tear_down,
            .timeout = TEST_TIMEOUT);
 
-TEST (keys_of_several_partitions_change_together)
+TEST_LOOP (keys_of_several_partitions_change_together, 0, 2)
 {
+    s_answers_early = _i;
     s_work_t work = { .commit = NULL };
     buf_t room = BUF_INIT;
     s_if (&work, "a", 0);
@@ -316,6 +320,44 @@ s_prepare_all (void)
 {
     for (uint32_t left = s_count; left; left--)
         s_execute (0, NULL);
+}
+
+TEST (listings_wait_for_an_acknowledged_transaction)
+{
+    s_work_t work = { .commit = NULL };
+    rig_request_t other = { .op = OP_SIZE, .map = bytes_str ("other"), .value = value_nil () };
+    s_answers_early = true;
+    s_set_all (&work, "new");
+    s_prepare_all ();
+    ck_assert (commit_is_answered (work.commit));
+    ck_assert_uint_eq (rig_do (&s_rig, OP_SIZE, NULL, NULL, "").status, ZGRID_TRYAGAIN);
+    ck_assert_uint_eq (rig_do (&s_rig, OP_SCAN, NULL, NULL, "").status, ZGRID_TRYAGAIN);
+    ck_assert_uint_eq (rig_ask (&s_rig, &other).status, ZGRID_OK);
+    s_run ();
+    ck_assert_uint_eq (s_end (&work), ZGRID_OK);
+    ck_assert_int_eq (rig_do (&s_rig, OP_SIZE, NULL, NULL, "").value.integer, S_KEYS);
+}
+
+//  If the expiry took effect at once, the increment would create a new key that never expires.
+TEST (a_time_that_passes_after_the_trial_still_applies_to_later_records)
+{
+    s_work_t work = { .commit = NULL };
+    char soon[24];
+    snprintf (soon, sizeof soon, "%llu", (unsigned long long) s_rig.moment.wall + 100);
+    s_answers_early = true;
+    s_add (&work, OP_PUT, "a", "1");
+    s_add (&work, OP_PEXPIREAT, "a", soon);
+    s_add (&work, OP_INCR, "a", NULL);
+    s_add (&work, OP_PUT, "b", "1");
+    s_start (&work);
+    s_prepare_all ();
+    s_rig.moment.now += 200;
+    s_rig.moment.wall += 200;
+    s_run ();
+    ck_assert_uint_eq (s_end (&work), ZGRID_OK);
+    s_rig.moment.now += 2;
+    s_rig.moment.wall += 2;
+    ck_assert (s_has ("a", NULL) && s_has ("b", "1"));
 }
 
 TEST (destroy_waits_for_transactions_and_is_not_starved)
@@ -511,18 +553,20 @@ s_die_after (unsigned requests, bool late, bool alive)
         s_execute (0, NULL);
     for (; s_count; s_count--)
         lost[lost_count++] = s_queue[s_count - 1];
+    bool is_acknowledged = commit_is_answered (work.commit);
     commit_destroy (&work.commit);
     work = (s_work_t) { .commit = NULL };
     s_alive = alive;
     s_resolve (resolver, alive ? 12 : 6);
     unsigned have = s_have ("new");
-    ck_assert_msg (have == 0 || have == S_KEYS, "%u requests: %u keys", requests, have);
+    ck_assert_msg ((have == 0 && !is_acknowledged) || have == S_KEYS, "%u requests: %u keys", requests, have);
     for (uint32_t at = 0; at < lost_count; at++) {
         rig_request_t ask = { .op = lost[at].op,
                               .map = intent_map (),
                               .key = buf_bytes (&lost[at].key),
                               .has_key = true,
-                              .value = { .kind = VALUE_TREE, .bytes = buf_bytes (&lost[at].value) } };
+                              .value = { .kind = VALUE_TREE, .bytes = buf_bytes (&lost[at].value) },
+                              .options = lost[at].options };
         if (late)
             rig_ask (&s_rig, &ask);
         buf_clear (&lost[at].key);
@@ -537,11 +581,12 @@ s_die_after (unsigned requests, bool late, bool alive)
     resolver_destroy (&resolver);
 }
 
-TEST (whoever_dies_all_is_done_or_nothing)
+TEST_LOOP (whoever_dies_all_is_done_or_nothing, 0, 2)
 {
     for (unsigned alive = 0; alive < 2; alive++)
         for (unsigned late = 0; late < 2; late++)
             for (unsigned requests = 0; requests < 20; requests++) {
+                s_answers_early = _i;
                 s_die_after (requests, late, alive);
                 s_tear_down ();
                 s_set_up ();
