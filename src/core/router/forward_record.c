@@ -686,7 +686,7 @@ s_may_add (const forward_record_t *record)
     mp_reader_t elements = mp_of (bytes_of (record->data, record->elements_size));
     value_t value;
     if (record->op != OP_UPDATE)
-        return op_has_trait (record->op, TRAIT_STORES) || (record->op == OP_EXEC && record->write);
+        return op_has_trait (record->op, TRAIT_STORES);
     if (!mp_skip (&elements) || !mp_skip (&elements) || !mp_skip (&elements)
         || !wire_value (&elements, &value))
         return false;

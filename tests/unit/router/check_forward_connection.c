@@ -67,7 +67,7 @@ TEST (a_timeout_at_the_gateways_deadline_cancels_the_records_that_waited)
     net_all_gone ();
 }
 
-TEST_LOOP (a_refusal_cancels_the_push_that_waited_and_a_plain_write_only_if_the_partition_is_down, 0, 3)
+TEST_LOOP (a_refusal_cancels_the_push_that_waited_and_a_deletion_only_if_the_partition_is_down, 0, 3)
 {
     static const refusal_t reasons[] = { REFUSAL_NONE, REFUSAL_MIN_SYNC, REFUSAL_DISK };
     static const uint8_t push[] = { 0x92, 0xa5, 'R', 'P', 'U', 'S', 'H', 0xa1, 'x' };
@@ -83,7 +83,7 @@ TEST_LOOP (a_refusal_cancels_the_push_that_waited_and_a_plain_write_only_if_the_
     wire_request (&body, S_ID (2), OP_UPDATE, bytes_str ("map"), &key, &value, NULL);
     owners_say (net, "", false, &body);
     buf_clear (&body);
-    s_ask (3, OP_PUT);
+    s_ask (3, OP_DEL);
     for (unsigned ms = 0; ms < 1000 && !owners_answer (net, "", S_ID (1)); ms++)
         owners_pass (net, 1);
     net->refuse_count = 0;
