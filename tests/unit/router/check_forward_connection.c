@@ -90,7 +90,7 @@ TEST_LOOP (a_refusal_cancels_the_push_that_waited_and_a_deletion_only_if_the_par
     owners_pass (net, 500);
     net_answered ("", S_ID (1), ZGRID_UNAVAILABLE, 0);
     net_answered ("", S_ID (2), ZGRID_UNAVAILABLE, 0);
-    net_answered ("", S_ID (3), _i ? ZGRID_OK : ZGRID_UNAVAILABLE, _i ? 3 : 0);
+    net_answered ("", S_ID (3), _i ? ZGRID_OK : ZGRID_UNAVAILABLE, 0);
     ck_assert_uint_eq (net->run_count, _i != 0);
     net_all_gone ();
 }
