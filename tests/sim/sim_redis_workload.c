@@ -186,9 +186,9 @@ redis_call_t *
 redis_workload_add (redis_history_t *history, uint32_t theme, buf_t *out)
 {
     //  The letters stand for append and read (capitals use only two strings), create, delete, get several,
-    //  publish, script and transaction.
+    //  publish, script and transaction. O always reads the same key, so that its reads overlap in any order.
     static const char *const themes[REDIS_THEMES] = { "AR",    "aarrg", "aacccrg",     "acccddg",
-                                                      "aarcp", "ssst",  "aarrccdgpst", "aarrccdgpst" };
+                                                      "aarcp", "ssst",  "aarrccdgpst", "OOOOOA" };
     assert (history->calls_count < REDIS_CALLS_MAX);
     uint32_t number = history->calls_count++;
     builder_t self = { history, &history->sim->chance.redis, &history->calls[number], number, "" };
@@ -196,6 +196,8 @@ redis_workload_add (redis_history_t *history, uint32_t theme, buf_t *out)
     uint32_t cell = s_choose_cell (&self);
     if (letter == 'A' || letter == 'R')
         s_use_log (&self, letter == 'A' ? ACCESS_APPEND : ACCESS_READ, 2);
+    else if (letter == 'O')
+        s_use_log (&self, ACCESS_READ, 1);
     else if (letter == 'a' || letter == 'r')
         s_use_log (&self, letter == 'a' ? ACCESS_APPEND : ACCESS_READ, REDIS_LOGS);
     else if (letter == 'd' && cell)
