@@ -138,7 +138,8 @@ def refused_slowly(address):
 
 def one():
     most = 24 * MIB
-    settings = {"gateway.output_hard": 16 * MIB, "gateway.pubsub_hard": 4 * MIB}
+    #  An atomic MGET would be refused for the size of its reply.
+    settings = {"gateway.output_hard": 16 * MIB, "gateway.pubsub_hard": 4 * MIB, "gateway.order": "per-key"}
     with servers.one_node(**settings) as grid:
         grid.up()
         many(grid.address)
