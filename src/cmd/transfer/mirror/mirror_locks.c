@@ -9,8 +9,8 @@ static constexpr uint64_t RENEW_INTERVAL_MS = 500;
 static constexpr unsigned DOUBLINGS_MAX = 3;
 #define FINISH_LOCK_PREFIX "\xff" // No map's name starts with this byte
 
-//  Locks are renewed between steps. If those take too long for a distant or slow target, the mirror would lose
-//  its lock in every attempt, so each loss doubles the lease.
+//  Locks are renewed between steps. If those take too long for a distant or slow target, the mirror would
+//  lose its lock in every attempt, so each loss doubles the lease.
 static uint32_t
 s_lease (const mirror_session_t *session)
 {
