@@ -192,11 +192,18 @@ s_detach_waiter (storage_t *storage, wait_line_t *line, parked_t *parked, unsign
     replica_lock_wake (storage, parked->part);
 }
 
+//  Topics are shared with other kinds of waits. Resuming a request here would free it while its waiter still
+//  points to it.
+static void
+s_ignore_signal (storage_t *, wait_line_t *, uint64_t)
+{
+}
+
 //  A lock's queue and its timeouts are replicated (ADR 15), so storage/commit/replica_lock.c ends the wait.
 static parked_t *
 s_park (op_context_t *call)
 {
-    static const wait_rules_t rules = { WAIT_LOCK, .on_leave = s_detach_waiter };
+    static const wait_rules_t rules = { WAIT_LOCK, .serve = s_ignore_signal, .on_leave = s_detach_waiter };
     static const wait_for_t wait = { &rules, UINT64_MAX, PARKED_FOREVER, sizeof (waiter_t *) };
     if (!call_can_wait (call, WAIT_LOCK) || parking_is_full (call->storage, WAIT_LOCK)) {
         call_refuse_wait (call);
