@@ -85,8 +85,10 @@ s_send (redis_request_t *request, const s_keys_t *keys, bytes_t map)
         return;
     }
     exec_value_t value = { .partitions = request_config (request)->partitions };
+    const options_t options = { .given = request_default_options (request, keys->op) };
     for (uint32_t at = 0; at < keys->count && keys->count <= EXEC_RECORDS_LARGE; at++) {
         grid_request_t record = s_record (request, keys, map, at);
+        record.options = options.given ? &options : nullptr;
         exec_value_record (&value, &record);
     }
     if (keys->count <= EXEC_RECORDS_LARGE && value.records.size <= request_config (request)->value_max) {

@@ -767,9 +767,10 @@ s_offer_to_yield (redis_request_t *request, grid_request_t *record, options_t *o
     order_make_barrier (request);
 }
 
-static option_set_t
-s_options_of_connection (const redis_connection_t *connection, op_t op)
+option_set_t
+request_default_options (const redis_request_t *request, op_t op)
 {
+    const redis_connection_t *connection = request->connection;
     if (connection && connection->skips_kept && (op == OP_SCAN || op == OP_SIZE))
         return OPT_skipkept;
     return connection && connection->peeks && (op == OP_GET || op == OP_QUERY) ? OPT_peek : 0;
@@ -790,7 +791,7 @@ request_send_as_server (redis_request_t *request, const grid_request_t *record, 
         then (request, &reply, mark);
         return !request_is_done (request);
     }
-    option_set_t chosen = s_options_of_connection (request->connection, record->op);
+    option_set_t chosen = request_default_options (request, record->op);
     if (chosen) {
         options = record->options ? *record->options : (options_t) { 0 };
         options.given |= chosen;

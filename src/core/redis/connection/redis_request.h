@@ -32,6 +32,10 @@ request_gateway (const redis_request_t *request);
 //  The map of the connection's selected database.
 bytes_t
 request_map (const redis_request_t *request);
+//  The options that the connection's modes, such as CLIENT NO-TOUCH, add to a record. request_send adds them
+//  itself, but not to the records inside a transaction.
+option_set_t
+request_default_options (const redis_request_t *request, op_t op);
 timestamps_t
 request_moment (const redis_request_t *request);
 
