@@ -36,7 +36,10 @@ def check_redis(peer: Peer, node: Node) -> None:
     for name, *rest in (["DEL"], ["UNLINK"], ["GETDEL"], ["EXPIRE", 0], ["PEXPIREAT", 1]):
         commands += [[name, KEY, *rest], ["EVAL", script, 1, KEY, name, *rest], ["EVAL", script, 2, KEY, "other", name, *rest]]
     for command in commands:
-        for way in (client.pipeline(False), client.pipeline(), client.pipeline().set("other", 1).msetnx({"a": 1, "b": 2})):
+        ways = [client.pipeline(False), client.pipeline()]
+        if not command[0].startswith("FLUSH"):  # A flush cannot share a transaction with commands on keys
+            ways.append(client.pipeline().set("other", 1).msetnx({"a": 1, "b": 2}))
+        for way in ways:
             old, what = ticket(peer), "%r after %d commands" % (command, len(way))
             way.execute_command(*command).execute()
             check(store(peer, old) == MISMATCH, "a load was stored after " + what)
