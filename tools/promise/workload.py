@@ -7,6 +7,7 @@ that nobody changes again, so lost writes can be counted. With zgrid, further cl
 SPDX-License-Identifier: MPL-2.0
 """
 import contextlib
+import functools
 import itertools
 import json
 import math
@@ -158,8 +159,8 @@ class Workload(contextlib.ExitStack):
     def wait_for_progress(self) -> None:
         """A cluster that rejects everything has a linearizable history too, so every client must make progress."""
         now = time.monotonic_ns()
-        wait("every client makes progress", lambda: all(client.has_progressed_since(now) for client in self.clients()),
-             RECOVERY_SECONDS)
+        for client in self.clients():
+            wait(f"the {client.kind} clients make progress", functools.partial(client.has_progressed_since, now), RECOVERY_SECONDS)
 
     def stop(self) -> None:
         for client in self.clients():
