@@ -573,7 +573,8 @@ s_die_after (unsigned requests, bool late, bool alive)
         buf_clear (&lost[at].value);
     }
     s_resolve (resolver, alive ? 12 : 6);
-    ck_assert_uint_eq (s_have ("new"), have);
+    //  If no part had arrived, there was nothing to abort, and the late preparations commit the transaction.
+    ck_assert_uint_eq (s_have ("new"), s_answers_early && late && requests == 0 ? S_KEYS : have);
     //  Nothing is in the way any more
     s_set_all (&work, "after");
     s_run ();
