@@ -20,7 +20,7 @@ s_ask_source (mirror_map_t *map, bool *has_old_hashes)
     return hello || copy_out_of_memory (&map->session->error);
 }
 
-//  The target's conversion ends by itself, so the mirror retries in that case.
+//  The target's conversion ends automatically, so the mirror retries in that case.
 static bool
 s_check_target (mirror_map_t *map)
 {

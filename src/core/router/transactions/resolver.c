@@ -279,7 +279,7 @@ s_receive_check (resolver_t *self, intent_task_t *task, const reply_t *reply)
 }
 
 //  A decision is never changed (invariant I9 in replication 12). It is conditional on this version of the
-//  home's intent, so it fails if somebody else decides meanwhile.
+//  home's intent, so it fails if another member decides meanwhile.
 static bool
 s_decide (resolver_t *self, intent_task_t *task, const intent_t *home, uint64_t version)
 {
@@ -347,7 +347,7 @@ s_continue (resolver_t *self, intent_task_t *task, const reply_t *reply)
             return s_receive_check (self, task, reply);
         case S_EXCLUDES:
             return reply->status == ZGRID_OK && s_abort (self, task, task->home_version);
-        case S_DECIDES: // After a MISMATCH, somebody else has decided
+        case S_DECIDES: // After a MISMATCH, another member has decided
             return (reply->status == ZGRID_OK || reply->status == ZGRID_MISMATCH)
                    && s_get (self, task, S_READS, bytes_str (task->key));
         case S_ABORTS: // If the home has changed, the next try reads it again
