@@ -45,6 +45,7 @@ static uint64_t s_executed, s_sessions, s_version;
 static buf_t s_conditions, s_records;
 static uint32_t s_conditions_count, s_records_count;
 static const char *s_map;
+static uint8_t s_min_sync; // Of the map "m"
 
 static inline bool
 s_send (void *arg, node_id_t node, uint32_t actor, uint64_t mark, bytes_t body)
@@ -130,8 +131,23 @@ s_set_view (s_router_t *self, uint32_t members)
     eventual.mode = MAP_AP;
     snprintf (eventual.name, sizeof eventual.name, "ap");
     ck_assert (view_set_map (view, &eventual));
+    if (s_min_sync) {
+        map_settings_t durable = *view_map (view, bytes_str ("m"));
+        durable.min_sync = s_min_sync;
+        snprintf (durable.name, sizeof durable.name, "m");
+        ck_assert (view_set_map (view, &durable));
+    }
     forward_set_view (self->forward, &view);
     transact_follow_view (self->transact);
+}
+
+//  Transactions on a map that needs more replicas than the cluster are answered only after their last step.
+static inline void
+s_decide_at_home (void)
+{
+    s_min_sync = 2;
+    s_set_view (s_one, 2);
+    s_set_view (s_two, 2);
 }
 
 static inline void
@@ -171,6 +187,7 @@ static inline void
 s_open_with (const storage_config_t *config)
 {
     ck_assert (rig_open_with (&s_rig, config, NULL));
+    s_min_sync = 0;
     s_open_router (s_one);
     s_open_router (s_two);
     s_clear ();

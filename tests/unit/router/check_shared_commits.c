@@ -420,6 +420,7 @@ TEST_LOOP (a_transaction_that_is_taken_back_runs_once, 0, 8)
 
 TEST (a_timeout_after_taking_it_back_is_no_proof_of_failure)
 {
+    s_decide_at_home ();
     s_hand_off_third_order ();
     s_run (2);
     s_one->stalled = true;

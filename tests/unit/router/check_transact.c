@@ -319,6 +319,7 @@ TEST_LOOP (a_retry_completes_what_a_failed_member_began, 0, 2)
 //  The abort must not be recorded as a MISMATCH, because the transaction has no conditions.
 TEST (an_aborted_attempt_can_be_retried)
 {
+    s_decide_at_home ();
     s_put_all ("1");
     s_submit (s_two, 1);
     s_run (1);
@@ -352,9 +353,11 @@ TEST (an_acknowledged_request_is_stale)
     ck_assert (s_all_have (NULL));
 }
 
-//  The repeated decision gets STALE_REQUEST although it was executed, so the other parts have to stay.
-TEST (an_ack_during_the_decision_does_not_tear_the_transaction)
+//  The decision is repeated although it was executed, so the other parts have to stay.
+TEST_LOOP (an_ack_during_the_decision_does_not_tear_the_transaction, 0, 2)
 {
+    if (_i)
+        s_decide_at_home ();
     s_put_all ("1");
     s_submit (s_one, 1);
     s_run (1);
@@ -363,7 +366,7 @@ TEST (an_ack_during_the_decision_does_not_tear_the_transaction)
     s_one->deaf = false;
     s_acknowledge (2);
     s_pass (2000);
-    ck_assert_uint_eq (s_one->statuses[1], ZGRID_MAYBE);
+    ck_assert_uint_eq (s_one->statuses[1], ZGRID_OK);
     ck_assert (s_all_have ("1"));
 }
 
