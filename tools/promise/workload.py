@@ -160,7 +160,8 @@ class Workload(contextlib.ExitStack):
         """A cluster that rejects everything has a linearizable history too, so every client must make progress."""
         now = time.monotonic_ns()
         for client in self.clients():
-            wait(f"the {client.kind} clients make progress", functools.partial(client.has_progressed_since, now), RECOVERY_SECONDS)
+            has_progressed = functools.partial(client.has_progressed_since, now)
+            wait(f"the {client.kind} clients make progress", has_progressed, RECOVERY_SECONDS)
 
     def stop(self) -> None:
         for client in self.clients():
