@@ -135,6 +135,33 @@ TEST_LOOP (only_the_holder_of_a_lock_commits, 0, 4)
     ck_assert (s_has ("a", _i & 2 ? NULL : "1"));
 }
 
+//  The first transaction is acknowledged but not executed. It replaces the entry, or only depends on it.
+TEST_LOOP (an_acknowledged_write_dismisses_the_owner_at_once, 0, 2)
+{
+    bool replaces = _i;
+    answer_t kept = rig_do (&s_rig, OP_KEEP, "c", "here", "px=3000");
+    const char *token = s_text ((uint64_t) kept.value.integer);
+    s_if ("c", rig_do (&s_rig, OP_GET, "c", NULL, "").version);
+    s_add (OP_PUT, "a", "1", "");
+    s_add (OP_PUT, replaces ? "c" : "b", "1", "");
+    s_submit (s_one, 1);
+    s_run (1);
+    s_one->stalled = true;
+    ck_assert_uint_eq (s_one->statuses[1], ZGRID_OK);
+    ck_assert_uint_eq (rig_do (&s_rig, OP_RENEW, "c", token, "").status,
+                       replaces ? ZGRID_TRYAGAIN : ZGRID_OK);
+    s_clear ();
+    s_add (OP_HELD, "c", token, "");
+    s_add (OP_PUT, "fenced", "1", "");
+    s_submit (s_two, 2);
+    s_pass (100);
+    s_one->stalled = false;
+    s_pass (500);
+    ck_assert_uint_eq (s_two->statuses[2], replaces ? ZGRID_FENCED : ZGRID_OK);
+    ck_assert_uint_eq (rig_do (&s_rig, OP_RENEW, "c", token, "").status,
+                       replaces ? ZGRID_REPLACED : ZGRID_OK);
+}
+
 TEST (a_prepared_fence_delays_only_the_next_holder)
 {
     const char *token = s_lock ("c");

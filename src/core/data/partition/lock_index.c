@@ -13,6 +13,7 @@ typedef struct indexed_intent indexed_intent_t;
 typedef struct {
     hash_link_t link;
     const indexed_intent_t *intent;
+    bool writes;
 } key_lock_t;
 
 struct indexed_intent {
@@ -48,17 +49,18 @@ lock_index_holder (bytes_t intent_key)
     return intent_key.size ? hash_bytes (intent_key_without_slice (intent_key)) : 0;
 }
 
-static void
+static key_lock_t *
 s_add_lock (const update_t *update, uint64_t hash)
 {
     hash_table_t *locks = &update->index->locks;
     for (hash_link_t *link = hash_table_find (locks, hash); link; link = hash_table_next (link))
         if (((const key_lock_t *) link)->intent == update->adding)
-            return;
+            return (key_lock_t *) link;
     key_lock_t *lock = &update->adding->locks[update->adding->count++];
     *lock = (key_lock_t) { .link.hash = hash, .intent = update->adding };
     (void) hash_table_reserve (locks); // Only the first call can fail, and s_add_intent has made it
     hash_table_add (locks, &lock->link);
+    return lock;
 }
 
 uint64_t
@@ -74,10 +76,10 @@ lock_index_pin (const hash_secret_t *secret, bytes_t map, bytes_t key)
 }
 
 static void
-s_add_key (update_t *update, bytes_t map, bytes_t key)
+s_add_key (update_t *update, bytes_t map, bytes_t key, bool writes)
 {
     update->adding->summary |= read_guard_bit (hash_key (update->secret, key));
-    s_add_lock (update, lock_index_hash (update->secret, key));
+    s_add_lock (update, lock_index_hash (update->secret, key))->writes |= writes;
     if (!bytes_equal (map, update->last_map))
         s_add_lock (update, ~hash_key (update->secret, map));
     update->last_map = map;
@@ -92,11 +94,11 @@ s_add_record (update_t *update, const request_t *record)
     if (record->op == OP_HELD)
         s_add_lock (update, lock_index_pin (update->secret, record->map, record->key));
     else
-        s_add_key (update, record->map, record->key);
+        s_add_key (update, record->map, record->key, op_info (record->op)->writes);
     if (intent_keys_of (record, keys) < 2)
         return;
     bool has_other_map = options_decode (record->options, &options, &why) && (options.given & OPT_into);
-    s_add_key (update, has_other_map ? options.into : record->map, keys[1]);
+    s_add_key (update, has_other_map ? options.into : record->map, keys[1], true);
 }
 
 //  Returns NULL if out of memory.
@@ -129,7 +131,7 @@ s_add_intent (update_t *update, entry_t *entry, uint64_t hash)
 
     mp_reader_t reader = mp_of (intent.conditions.bytes);
     for (bytes_t map, key; intent_next_condition (&reader, &map, &key);)
-        s_add_key (update, map, key);
+        s_add_key (update, map, key, false);
     reader = mp_of (intent.records.bytes);
     for (request_t record; wire_next_request (&reader, &record) == WIRE_RECORD;)
         s_add_record (update, &record);
@@ -220,6 +222,17 @@ lock_index_conflicts (const lock_index_t *self, uint64_t key_hash, const uint64_
     for (hash_link_t *link = hash_table_find (&self->locks, key_hash); link; link = hash_table_next (link)) {
         uint64_t holder = ((const key_lock_t *) link)->intent->holder;
         if (holder != own[0] && holder != own[1])
+            return true;
+    }
+    return self->is_incomplete;
+}
+
+bool
+lock_index_may_have_changed (const lock_index_t *self, uint64_t key_hash)
+{
+    for (hash_link_t *link = hash_table_find (&self->locks, key_hash); link; link = hash_table_next (link)) {
+        const key_lock_t *lock = (const key_lock_t *) link;
+        if (lock->writes && lock->intent->by_parts)
             return true;
     }
     return self->is_incomplete;

@@ -26,11 +26,11 @@ typedef struct {
 //  Initialize with zeros.
 typedef struct {
     hash_table_t intents, locks;
-    uint64_t summary;       // The read_guard_bit of every locked key
-    promise_t promised;     // By all intents
-    promise_t next_promise; // Set by the caller, for an intent that the next update finds
+    uint64_t summary;          // The read_guard_bit of every locked key
+    promise_t promised;        // By all intents
+    promise_t next_promise;    // Set by the caller, for an intent that the next update finds
     uint64_t next_prepared_at; // The same
-    bool is_incomplete;     // Memory was short, so every key counts as locked
+    bool is_incomplete;        // Memory was short, so every key counts as locked
 } lock_index_t;
 
 void
@@ -59,6 +59,9 @@ lock_index_pin (const hash_secret_t *secret, bytes_t map, bytes_t key);
 //  True if the key with this hash is locked by anyone but the two holders, each of which may be 0.
 bool
 lock_index_conflicts (const lock_index_t *self, uint64_t key_hash, const uint64_t own[2]);
+//  True if a transaction that may have been acknowledged has yet to write the key.
+bool
+lock_index_may_have_changed (const lock_index_t *self, uint64_t key_hash);
 
 //  True if any key of the map with this hash is locked.
 bool

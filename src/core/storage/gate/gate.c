@@ -3,6 +3,7 @@
 #include "gate.h"
 
 #include "base/fault_rules.h"
+#include "data/locks/keep_record.h"
 #include "monitoring/statistics/stats.h"
 #include "storage/commit/intents.h"
 #include "storage/limits/removal.h"
@@ -12,13 +13,26 @@
 //  ------------------------------------------------------------------------------------------------
 //  The decision
 
+//  A write to a kept entry dismisses its owner. Once that write may have been acknowledged, the owner must
+//  not renew the entry or pass its fence.
+static bool
+s_passes_locks (op_context_t *call)
+{
+    const request_t *request = call->request;
+    if (!op_has_trait (request->op, TRAIT_PASSES_LOCKS))
+        return false;
+    return request->op == OP_CLAIM || call->decided
+           || !keep_record_find (&call->partition->locks, request->map, request->key)
+           || !lock_index_may_have_changed (intents_index (call->storage, call->partition),
+                                            lock_index_hash (&call->storage->secret, request->key));
+}
+
 //  Leaves the lock in call->conflict, so that a parked request is resumed only when that lock is gone.
 static bool
 s_is_locked (op_context_t *call, const gate_access_t *access)
 {
     const request_t *request = call->request;
-    if (access->exempt & KEY_LOCKED || !intents_any (call) || call->stale
-        || op_has_trait (request->op, TRAIT_PASSES_LOCKS))
+    if (access->exempt & KEY_LOCKED || !intents_any (call) || call->stale || s_passes_locks (call))
         return false;
     if (LEFT_OUT (intent_writes) && !access->is_transaction && op_info (request->op)->writes)
         return false;
