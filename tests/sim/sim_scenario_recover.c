@@ -310,7 +310,7 @@ scenario_recovery_corrupt (sim_t *sim, char *why, size_t size)
         snprintf (why, size, "the corrupt replica was not saved");
 }
 
-//  The copy of a folder is started with --new-member beside its original, on a machine that has lost its
+//  A copied directory is started with --new-member beside its original, on a machine that has lost its
 //  disk.
 void
 scenario_new_folder (sim_t *sim, char *why, size_t size)

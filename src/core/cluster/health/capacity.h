@@ -11,8 +11,8 @@
     "min_sync is 1, so an acknowledged write may be on only one member; to require two, "
 
 //  Reports FINDING_MEMORY_MISSING, FINDING_CAPACITY and FINDING_CAPACITY_UNKNOWN. If three replicas may not
-//  fit, it also reports FINDING_NO_FLOOR, whose advice health_find uses instead of its own. The loads must be
-//  those of the view, and are changed.
+//  fit, it also reports FINDING_NO_FLOOR, whose advice replaces the usual one in health_find. The loads must
+//  be those of the view, and are changed.
 void
 capacity_find (loads_t *loads, health_fn *report, void *arg);
 

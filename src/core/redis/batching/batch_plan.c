@@ -350,7 +350,7 @@ s_is_worthwhile (const s_scan_t *self)
 }
 
 //  True if a scan without merging has stopped at a command that would have to wait for those before it, and
-//  these are too few for a batch of their own.
+//  these are too few for a separate batch.
 static bool
 s_may_gain_by_merging (const s_scan_t *self)
 {

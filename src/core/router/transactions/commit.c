@@ -334,8 +334,8 @@ s_take_parts (commit_t *self, const commit_request_t *request)
     return true;
 }
 
-//  The home's intent claims the session's outcome, so that whoever ends it also records that outcome, and no
-//  other attempt can be prepared meanwhile. Returns false if out of memory.
+//  The home's intent claims the session's outcome, so that ending the intent also records that outcome, and
+//  no other attempt can be prepared meanwhile. Returns false if out of memory.
 static bool
 s_claim_outcome (commit_t *self, const commit_request_t *request)
 {
@@ -365,7 +365,7 @@ s_find_strictest_map (commit_t *self, const commit_request_t *request)
     if (strictest.min_sync > 1)
         buf_add (&self->strictest_map, strictest.name.data, strictest.name.size);
     //  By parts, the outcome is only as durable as the weakest intent. Messages must not precede the events
-    //  of their own commit, and the slices of a large one could not all be tried.
+    //  of the same commit, and the slices of a large one could not all be tried.
     self->by_parts = request->may_answer_early && self->parts.writes && !self->parts.publishes
                      && !commit_is_sliced (self)
                      && (strictest.min_sync == 1 || strictest.min_sync <= request->view->floor);
