@@ -35,12 +35,12 @@ if [ "$TEST_SIZE" = short ]; then
 fi
 headers=$(new_files '*.h' | sed 's|.*/||; s|\.|\\.|g' | paste -sd '|')
 
-#  Checks the files named on standard input, in parallel.
+#  Checks the files named on standard input, in parallel. Starting clang-tidy takes a third as long as
+#  checking a file, so each process gets several.
 tidy ()
 {
-    #  shellcheck disable=SC2086
-    xargs -r -P "$(nproc)" -I{} "$tool" --quiet --config-file=.clang-tidy --checks="$omitted" \
-        --header-filter="(^|/)(${headers:-none})\$" {} -- $flags
+    FLAGS=$flags xargs -r -n 20 -P "$(nproc)" sh -c 'exec "$0" "$@" -- $FLAGS' "$tool" --quiet \
+        --config-file=.clang-tidy --checks="$omitted" --header-filter="(^|/)(${headers:-none})\$"
 }
 
 if [ $# -gt 0 ]; then

@@ -61,7 +61,9 @@ GROUP_VARIANTS = \
     tests/system/check_changed_limits.py \
     tests/system/check_churn.py \
     tests/system/check_client_outage.py \
+    tests/system/check_client_registry.py \
     tests/system/check_client_service.py \
+    tests/system/check_client_tables.py \
     tests/system/check_cluster_create.py \
     tests/system/check_cluster_flood.py \
     tests/system/check_cluster_kill_two.py \
@@ -129,7 +131,7 @@ GROUP_STRICT_ALL = $(GROUP_STRICT) \
 
 #  -------------------------------------------------------------------------------------------------------------
 #  The default run has each of the other tests in one build: single-threaded unit tests under ASan and UBSan,
-#  and the rest in the plain build. The next two lists are the exceptions, and THREADED_TESTS also run under TSan.
+#  THREADED_TESTS under TSan, and the rest in the plain build. The next two lists are the exceptions.
 
 DEFAULT_TESTS = $(filter-out $(GROUP_LONG) $(GROUP_VARIANTS) $(GROUP_UPGRADES) $(GROUP_MUTANTS) $(APPLICATION_TESTS),$(TESTS))
 
@@ -170,7 +172,6 @@ SYSTEM_TESTS_IN_ASAN = \
     tests/system/check_cluster_kill.py \
     tests/system/check_cluster_watch.py \
     tests/system/check_http.py \
-    tests/system/check_moves_kill.py \
     tests/system/check_one_port.py \
     tests/system/check_storage_cluster.py
 
@@ -189,7 +190,8 @@ SERVER_TESTS = $(filter tests/system/% tests/redis/% tests/interop/% tests/confo
 GROUP_ASAN_BATCH = $(filter-out $(SLOW_WHEN_SANITIZED),$(filter tests/unit/% tests/fuzz/%,$(BATCH_TESTS)))
 GROUP_ASAN_TIMED = $(filter-out $(THREADED_TESTS),$(TIMED_UNITS)) $(SYSTEM_TESTS_IN_ASAN)
 DEFAULT_ASAN = $(GROUP_ASAN_BATCH) $(GROUP_ASAN_TIMED)
-DEFAULT_PLAIN = $(filter-out $(DEFAULT_ASAN),$(DEFAULT_TESTS))
+DEFAULT_SANITIZED = $(DEFAULT_ASAN) $(THREADED_TESTS)
+DEFAULT_PLAIN = $(filter-out $(DEFAULT_SANITIZED),$(DEFAULT_TESTS))
 
 #  These run first, so that the most common failures show early.
 GROUP_SOURCE = $(filter-out tools/check-tidy.sh,$(CHECKS)) tests/system/check_client_sources.sh

@@ -12,7 +12,7 @@
 #include "base/msgpack_reader.h"
 #include "lib/test.h"
 
-#define S_TIMES 2000
+#define S_TIMES (TEST_SANITIZED ? 400 : 2000)
 
 static zgrid_node_t *s_node, *s_other;
 

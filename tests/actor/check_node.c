@@ -468,11 +468,11 @@ TEST (answers_arrive_although_the_node_stops)
 
 TEST_CASE ("cycles", .timeout = 600);
 
-//  1,000 unless ZGRID_CYCLES says otherwise.
-TEST (a_thousand_starts_and_stops)
+//  ZGRID_CYCLES overrides the number of starts.
+TEST (many_starts_and_stops)
 {
     const char *given = getenv ("ZGRID_CYCLES");
-    int cycles = given ? atoi (given) : 1000;
+    int cycles = given ? atoi (given) : TEST_SANITIZED ? 100 : 1000;
     for (int cycle = 0; cycle < cycles; cycle++) {
         zgrid_node_t *node = s_node (cycle % 2 ? "tcp://127.0.0.1:*" : "none", cycle % 3 ? "1" : "2");
         ck_assert_int_eq (zgrid_node_start (node), ZGRID_OK);

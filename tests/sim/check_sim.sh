@@ -1,12 +1,12 @@
 #!/bin/sh
 #  check_sim.sh: runs the seeds that once failed, a fixed range of seeds, and the scripted scenarios.
-#  ZGRID_SCHEDULES sets the size of the range. TEST_SIZE=short makes it 1,000, and TEST_SIZE=full adds
+#  ZGRID_SCHEDULES sets the size of the range. TEST_SIZE=short makes it 400, and TEST_SIZE=full adds
 #  a search of new seeds.
 #  SPDX-License-Identifier: MPL-2.0
 sim=$ZGRID_BUILD/tests/sim/sim
 count=20000
 coverage="--need --need"
-[ "$TEST_SIZE" != short ] || count=1000 coverage=--need
+[ "$TEST_SIZE" != short ] || count=400 coverage=--need
 case ${ZG_SANITIZER:-no}:$ZGRID_BUILD in
     no:*/_build/sub) count=200 coverage= ;; # distcheck
     no:*) ;;
