@@ -14,7 +14,6 @@
 #include "router/transactions/commit_impl.h"
 #include "router/transactions/resolver.h"
 #include "sim_mixed.h"
-#include "protocol/feature.h"
 #include "protocol/status.h"
 #include "storage/maps/storage_state.h"
 

@@ -275,8 +275,8 @@ s_begin (run_t *run, uint64_t now)
         request.positions = self->config.positions;
     request.view = self->view;
     request.may_answer_early = committer_has_one_round (self) && !run->job.needs_versions;
-    if (run->leader && !request.is_native
-        && request.may_answer_early) // A limit must not hit only the last runs
+    //  A limit on the whole commit must not fail only the transactions that have joined it last.
+    if (run->leader && !request.is_native && request.may_answer_early)
         request.options |= OPT_whole;
     request.largest_min_sync = self->largest_min_sync;
     for (run_t *member = run; member; member = member->next_joined) {
