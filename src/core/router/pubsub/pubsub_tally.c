@@ -5,8 +5,8 @@
 //  then shows while the subscription is still unconfirmed, and gateways ignore it for such subscriptions.
 //
 //  A subscription is confirmed without the answer of a member that is unreachable or has not started yet.
-//  That member's first report therefore also says how long ago it published the last message that it did not
-//  send here.
+//  That member's first report therefore also says whether it has published a message that it did not send
+//  here. This counts as a loss too, and so concerns only subscriptions that were confirmed without an answer.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "base/timer_heap.h"
@@ -91,18 +91,30 @@ pubsub_tally_changed (pubsub_t *self, topic_t *topic)
     }
 }
 
+static void
+s_report_all_again (pubsub_t *self)
+{
+    pubsub_hop_t *mesh = &self->tallies.hops[TOPIC_HOP_MESH];
+    while (!TAILQ_EMPTY (&mesh->reported))
+        s_move (TAILQ_FIRST (&mesh->reported), TOPIC_HOP_MESH, &mesh->changed);
+}
+
 void
 pubsub_tally_subscribers_changed (pubsub_t *self, topic_t *topic)
 {
+    bool has_new_member = topic->members > topic->known_members;
+    topic->known_members = topic->members;
     if (topic_is_tally (topic)) {
         for (topic_hop_t hop = 0; hop < TOPIC_HOPS; hop++)
             self->tallies.hops[hop].is_wanted = s_has_receivers (topic, hop);
+        //  It may have missed the first reports of its topics, and needs them before its barrier ends.
+        if (has_new_member)
+            s_report_all_again (self);
         return;
     }
     pubsub_tally_changed (self, topic);
-    if (topic->members > topic->known_members)
+    if (has_new_member)
         s_member_joined (self, topic);
-    topic->known_members = topic->members;
     if (topic->here && !topic->subscribed_at) {
         topic->subscribed_at = self->now;
         topic->confirm_round = self->syncs.begun + 1;
@@ -242,8 +254,7 @@ pubsub_tally_finish (pubsub_t *self)
     if (!mesh->is_wanted)
         return;
     self->tallies.flags |= TALLY_IS_FINAL;
-    while (!TAILQ_EMPTY (&mesh->reported))
-        s_move (TAILQ_FIRST (&mesh->reported), TOPIC_HOP_MESH, &mesh->changed);
+    s_report_all_again (self);
     pubsub_tally_report (self, TOPIC_HOP_MESH);
     s_send_report (self, TOPIC_HOP_MESH, &mesh->changed); // The empty one
 }
@@ -316,17 +327,6 @@ pubsub_tally_relayed (pubsub_t *self, topic_t *topic, node_id_t member, bytes_t 
     pubsub_tally_changed (self, topic);
 }
 
-//  After a restart, the unreported messages may include some of the old process. That hides nothing, because
-//  the end of a process that has published counts as a loss anyway (pubsub_senders.c).
-static bool
-s_shows_early_loss (const pubsub_t *self, const topic_t *topic, const topic_source_t *source,
-                    const tally_entry_t *first)
-{
-    uint64_t subscribed_ms = sooner (self->now - topic->subscribed_at,
-                                     self->now - self->tallies.checked_since);
-    return tally_shows_early_loss (first, source->unreported[first->scope], subscribed_ms);
-}
-
 //  With TALLY_ALL, the gateways will expect one more message than they receive.
 static void
 s_pass_on_loss (pubsub_t *self, topic_t *topic, tally_scope_t scope)
@@ -359,7 +359,10 @@ s_check_entry (pubsub_t *self, const message_t *report, const tally_entry_t *ent
         return;
     uint64_t process = tally_process (report->number);
     message_tally_t *tally = &source->tallies[entry->scope];
-    bool has_early_loss = tally->process != process && s_shows_early_loss (self, topic, source, entry);
+    //  After a restart, the unreported messages may include some of the old process. That hides nothing,
+    //  because the end of a process that has published counts as a loss anyway (pubsub_senders.c).
+    bool has_early_loss = tally->process != process
+                          && tally_shows_early_loss (entry, source->unreported[entry->scope]);
     source->unreported[entry->scope] = 0;
     source->is_final = report->number & TALLY_IS_FINAL;
     if (tally_shows_loss (tally, process, entry->count) || has_early_loss)

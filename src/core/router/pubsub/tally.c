@@ -38,11 +38,9 @@ tally_shows_loss (message_tally_t *self, uint64_t process, uint64_t count)
 }
 
 bool
-tally_shows_early_loss (const tally_entry_t *first, uint64_t received, uint64_t subscribed_ms)
+tally_shows_early_loss (const tally_entry_t *first, uint64_t received)
 {
     //  If another member has joined since this one, nobody knows whether the earlier messages have all
     //  arrived, so they count as lost.
-    uint64_t age = received < first->since_join ? first->last_age : first->before_join_age;
-    //  The two times come from different clocks, whose rates may differ by 2%.
-    return age && age <= subscribed_ms + subscribed_ms / 50;
+    return (received < first->since_join ? first->last_age : first->before_join_age) != 0;
 }

@@ -20,8 +20,8 @@
 
 #define TALLY_CHANNEL "zgrid.tally"
 #define TALLY_TOPIC bytes_of ("c" TALLY_CHANNEL, sizeof TALLY_CHANNEL + 1)
-#define TALLY_MS 100         // How soon a changed count is reported
-#define TALLY_REPEAT_MS 1000 // Reports can be lost too, so one batch of unchanged counts is sent this often
+#define TALLY_MS 100           // How soon a changed count is reported
+#define TALLY_REPEAT_MS 1000   // Reports can be lost too, so one batch of unchanged counts is sent this often
 #define TALLY_SILENCE_MS 10000 // After this time without a report, a member counts as gone or cut off
 
 #define TALLY_HAS_PUBLISHED 1 // The process has accepted a message from a client, or would not announce that
@@ -50,8 +50,8 @@ typedef struct {
     tally_scope_t scope;      // TALLY_NATIVE needs FEATURE_NATIVE_TALLY
 } tally_entry_t;
 
-//  Reports give ages instead of times, so that the members' clocks need not agree. An age is one more than
-//  the elapsed milliseconds, which leaves 0 for a message that does not exist.
+//  An age is one more than the elapsed milliseconds, which leaves 0 for a message that does not exist. Only
+//  members of release 0.7 look at more than whether it is 0.
 static inline uint64_t
 tally_age (uint64_t published_at, uint64_t now)
 {
@@ -84,9 +84,10 @@ typedef struct {
 bool
 tally_shows_loss (message_tally_t *self, uint64_t process, uint64_t count);
 
-//  Checks the first report of a process. Returns true if a message that is younger than the subscription is
-//  not among the `received` ones. The report's own delay makes messages look younger, which is the safe side.
-bool
-tally_shows_early_loss (const tally_entry_t *first, uint64_t received, uint64_t subscribed_ms);
+//  Checks the first report of a process. Returns true if it has published a message that is not among the
+//  `received` ones. That message may be older than the subscription, but the receiver cannot tell, because
+//  its clock may have stood still since then.
+[[nodiscard]] bool
+tally_shows_early_loss (const tally_entry_t *first, uint64_t received);
 
 #endif

@@ -85,8 +85,7 @@ TEST_LOOP (a_pattern_is_not_disconnected_for_channels_that_it_never_receives, 0,
     s_expect_disconnect ();
 }
 
-//  The subscription is confirmed without the other member, which published to the channel shortly before.
-//  The members' clocks differ by an hour.
+//  The subscription is confirmed without the other member. The members' clocks differ by an hour.
 static void
 s_subscribe_during_a_cut (int kind)
 {
@@ -94,8 +93,6 @@ s_subscribe_during_a_cut (int kind)
     s_remote_ahead = 3600000;
     s_run (S_STEP_MS);
     s_mesh_is_cut = true;
-    s_publish (s_remote, s_kinds[kind].channel);
-    s_run (200);
     s_send (s_client, s_kinds[kind].subscription);
     s_run (3000);
 }
@@ -116,6 +113,18 @@ TEST_LOOP (a_message_that_was_published_before_the_member_knew_the_subscriber_is
     s_run (1000);
     s_heal ();
     s_publish (s_remote, s_kinds[_i].channel);
+    s_run (2 * TALLY_REPEAT_MS);
+    s_expect_disconnect ();
+}
+
+//  By the two clocks, the message is a minute older than the subscription.
+TEST_LOOP (that_loss_is_found_if_the_clock_of_the_subscribers_member_stood_still, 0, 3)
+{
+    s_subscribe_during_a_cut (_i);
+    s_publish (s_remote, s_kinds[_i].channel);
+    s_remote_ahead += 60000;
+    s_run (S_STEP_MS);
+    s_heal ();
     s_run (2 * TALLY_REPEAT_MS);
     s_expect_disconnect ();
 }
@@ -149,8 +158,6 @@ TEST_LOOP (a_key_event_that_was_skipped_for_lack_of_subscribers_is_a_loss_if_the
 {
     s_start ("sentinel", "PING\r\n");
     s_mesh_is_cut = true;
-    s_events_skipped_at = s_now;
-    s_run (200);
     s_send (s_client, "SUBSCRIBE __keyevent@0__:set\r\n");
     s_run (3000);
     if (_i)
@@ -176,8 +183,37 @@ TEST (the_join_of_a_third_member_does_not_hide_a_loss)
 {
     const tally_entry_t first = { .count = 300, .since_join = 2, .before_join_age = 20, .last_age = 1 };
     s_start ("sentinel", "PING\r\n");
-    ck_assert (tally_shows_early_loss (&first, 50, 5000));
-    ck_assert (!tally_shows_early_loss (&first, 2, 10));
+    ck_assert (tally_shows_early_loss (&first, 50));
+}
+
+TEST_LOOP (a_message_before_a_subscription_that_its_member_has_confirmed_is_not_a_loss, 0, 3)
+{
+    s_start ("sentinel", "PING\r\n");
+    s_publish (s_remote, s_kinds[_i].channel);
+    s_send (s_client, s_kinds[_i].subscription);
+    s_run (3 * TALLY_REPEAT_MS);
+    ck_assert (s_is_open (s_client));
+}
+
+//  A third member asks for reports, so the channel's first one goes out before this member has asked too.
+TEST (a_member_that_asks_for_reports_late_gets_them_before_its_confirmation)
+{
+    s_start_without_subscribers ("single");
+    s_bystander = nullptr;
+    s_run (S_STEP_MS);
+    uint8_t frame[SUBSCRIBERS_FRAME_MAX + 1] = { true };
+    bytes_t token;
+    memcpy (frame + 1, TALLY_TOPIC.data, TALLY_TOPIC.size);
+    subscribers_open (s_mesh, 1);
+    subscribers_receive (s_mesh, 1, bytes_of (frame, TALLY_TOPIC.size + 1), s_now, &token);
+    s_publish (s_remote, "news");
+    s_gateway_follows (nullptr, bytes_of ("cnews", sizeof "cnews"), true);
+    s_mesh_drops = true;
+    s_run (S_STEP_MS);
+    s_mesh_drops = false;
+    s_send (s_client, "SUBSCRIBE news\r\n");
+    s_run (3 * TALLY_REPEAT_MS);
+    ck_assert (s_is_open (s_client));
 }
 
 TEST (key_events_that_only_another_gateway_wanted_are_not_a_loss)
@@ -236,11 +272,4 @@ TEST (the_default_mode_disconnects_too)
     s_publish (s_remote, "news");
     s_drop_for_a_while (&s_mesh_drops);
     s_expect_disconnect ();
-}
-
-TEST (a_faster_clock_at_the_sender_hides_no_loss)
-{
-    const tally_entry_t first = { .before_join_age = 60600 };
-    ck_assert (tally_shows_early_loss (&first, 0, 60000));
-    ck_assert (!tally_shows_early_loss (&first, 0, 59000));
 }
