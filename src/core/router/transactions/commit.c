@@ -39,7 +39,6 @@
 
 #include "base/fault_rules.h"
 #include "base/mem.h"
-#include "protocol/feature.h"
 #include "protocol/status.h"
 #include "data/partition/outcome.h"
 #include "commit_receive.h"
@@ -317,7 +316,6 @@ s_copy_request (commit_t *self, const commit_request_t *request, uint64_t now)
     self->fence = request->fence;
     self->ticket = request->ticket;
     self->is_native = request->is_native;
-    self->has_minsync_option = request->view && request->view->level >= FEATURE_ONE_ROUND;
     self->contended_until = request->contended_until;
     self->positions = request->options ? nullptr : request->positions; // A PROBE takes no options
     self->status = request->is_stale ? ZGRID_MISMATCH : ZGRID_OK;

@@ -56,14 +56,13 @@ struct commit {
     commit_parts_t parts;
     commit_report_t report;
     bool has_session, is_native;
-    bool by_parts;           // As in its intents
-    bool has_minsync_option; // Otherwise every EXEC checks min_sync, even one that only reads
+    bool by_parts; // As in its intents
     request_key_t request_key;
     option_set_t options;
     uint64_t fence, ticket;
     uint64_t *contended_until;
     log_positions_t *positions;
-    buf_t strictest_map; // The written map with the largest min_sync; empty if that is 1
+    buf_t strictest_map;    // The written map with the largest min_sync; empty if that is 1
     bool is_home_strictest; // A record of the home names that map
 
     //  Time limits

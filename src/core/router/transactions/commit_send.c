@@ -115,11 +115,13 @@ s_executes_stored (const commit_t *self)
 }
 
 //  True if the next step, or the reply to the client, relies on this one having the floor of replicas.
+//  AWAITING asks for that at any format level, because the level may rise before the request arrives. Release
+//  0.7 ignores the option, and always checks min_sync.
 static bool
 s_needs_floor (const commit_t *self)
 {
     return s_executes_stored (self) || (self->state == COMMIT_WITHDRAWING && self->by_parts)
-           || (self->state == COMMIT_AWAITING && self->has_minsync_option);
+           || self->state == COMMIT_AWAITING;
 }
 
 //  An intent can be removed only once, and its key is never reused. Repeating the step that finishes a part

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "protocol/feature.h"
 #include "protocol/refusal.h"
 #include "protocol/status.h"
 #include "router/transactions/commit.h"
@@ -17,7 +18,7 @@
 //  A request that is waiting for its reply.
 typedef struct {
     uint32_t mark, records;
-    bool has_result;
+    bool has_result, checks_min_sync;
     uint64_t result;
 } s_pending_t;
 
@@ -46,6 +47,7 @@ s_ask (void *arg, const commit_ask_t *ask, uint32_t mark)
         pending.has_result = true;
         pending.result = ask->options->result;
     }
+    pending.checks_min_sync = ask->options && ask->options->given & OPT_minsync;
     ck_assert_uint_lt (s_pending_count, S_RECORDS_MAX);
     s_pending[s_pending_count++] = pending;
     return true;
@@ -172,6 +174,50 @@ TEST (a_commit_ends_whatever_its_replies_are)
         buf_clear (&records);
     }
     ck_assert (successes > 0 && doubts > 0);
+    view_destroy (&view);
+    mem_free (tags);
+}
+
+static void
+s_reply_to_last (commit_t *commit, reply_t reply)
+{
+    commit_reply (commit, &reply, s_pending[--s_pending_count].mark, 0);
+}
+
+//  At level 8, a primary below min_sync answers an EXEC without writes unless it has the option `minsync`.
+//  The cluster can reach that level while a commit from the previous one is still running.
+TEST_LOOP (a_duplicate_asks_its_parts_for_min_sync_at_any_level, 0, 2)
+{
+    uint32_t *tags = intent_tags (S_PARTITIONS);
+    view_t *view = view_new (S_PARTITIONS);
+    ck_assert (view_set_map (view, &(map_settings_t) { .name = "map", .min_sync = 2 }));
+    view->level = _i ? FEATURE_ONE_ROUND : FEATURE_ONE_ROUND - 1;
+    const commit_port_t port = { .ask = s_ask, .partitions = S_PARTITIONS, .tags = tags, .owner = 1 };
+    const bytes_t keys[] = { bytes_str ("a"), bytes_str ("b") };
+    buf_t records = BUF_INIT;
+    for (uint32_t at = 0; at < 2; at++)
+        wire_request (&records, at + 1, OP_DEL, bytes_str ("map"), &keys[at], nullptr, nullptr);
+    const commit_request_t request = { .until = S_TIME_MS,
+                                       .records = { 2, buf_bytes (&records) },
+                                       .brief = true,
+                                       .has_session = true,
+                                       .is_native = true,
+                                       .view = view,
+                                       .largest_min_sync = 2 };
+    s_dice.seed = 1;
+    s_fault_odds = UINT32_MAX / 4;
+    commit_t *commit = commit_new (&port, 0, &request, 0);
+    while (s_pending_count && !s_pending[0].has_result)
+        s_reply_to_last (commit, (reply_t) { .status = ZGRID_MISMATCH });
+    ck_assert_uint_eq (s_pending_count, 1);
+    s_reply_to_last (commit, (reply_t) { .value = value_int (ZGRID_OK) }); // Another attempt has committed
+    ck_assert_uint_eq (s_pending_count, 2);
+    ck_assert (s_pending[0].checks_min_sync && s_pending[1].checks_min_sync);
+    while (s_pending_count)
+        s_reply_to_last (commit, (reply_t) { .status = ZGRID_UNAVAILABLE });
+    ck_assert_uint_eq (s_run_to_end (commit), ZGRID_MAYBE);
+    commit_destroy (&commit);
+    buf_clear (&records);
     view_destroy (&view);
     mem_free (tags);
 }
