@@ -31,6 +31,7 @@ typedef struct {
     int64_t load_error; // The same for the time by which its disk was loaded
     int64_t used_error; // And for the time that its beacon has last published, which runs on the boot clock
     int64_t bad_error;  // An error beyond the tolerance that has not been judged yet, or 0
+    uint64_t may_lag_until; // Until then, its time may be behind by as long as its clocks have stood still
     unsigned reloads;
     uint64_t last_write;
     int64_t step_at_stop; // The steps that its disk has recorded; later ones count as downtime
@@ -120,6 +121,18 @@ s_votes_alone (sim_t *sim, const view_t *view)
     return process_of (sim, voter)->slot == s_clocks.wrong_slot;
 }
 
+//  Returns the milliseconds by which a member's time may be behind because its clocks have stood still. It
+//  cannot notice that until the other voters renew its lease (replication 10, rule 2).
+static int64_t
+s_allowed_lag (const process_t *process, machine_t *machine)
+{
+    const sim_t *sim = process->sim;
+    if (sim->faults_on || sim->now <= process->clock_resumes_at
+        || !lease_is_current (&process->lease, process_local (process)))
+        machine->may_lag_until = s_true_time (sim) + S_DELAY_MS;
+    return s_true_time (sim) < machine->may_lag_until ? (int64_t) (process_lost_time (process) / 1000) : 0;
+}
+
 bool
 clocks_turn (process_t *process)
 {
@@ -149,8 +162,9 @@ clocks_turn (process_t *process)
         machine->reloads = 0;
         machine->last_write = s_wall_time (sim);
         machine->step_at_stop = s_clocks.step;
+        int64_t lag_max = S_SLACK_MS + s_clocks.delay + s_allowed_lag (process, machine);
         //  A step reaches the members with the next heartbeats, so their times are not checked then.
-        if (!s_clocks.has_stepped && (error > S_SLACK_MS || error < -S_SLACK_MS - s_clocks.delay))
+        if (!s_clocks.has_stepped && (error > S_SLACK_MS || error < -lag_max))
             machine->bad_error = error;
         //  A restarted process shows its view only after it has the time, and the view may excuse it.
         if (machine->bad_error && !s_clocks.excused && cluster_view (process->cluster))
