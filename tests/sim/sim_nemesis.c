@@ -189,12 +189,22 @@ s_kill (sim_t *sim)
                               : s_length (sim, 50000, 2000000));
 }
 
-//  All machines with disks lose power at once, and return in any order.
+static bool
+s_outlives_blackout (const void *arg, node_id_t id)
+{
+    const s_living_t *living = arg;
+    const process_t *process = process_of (living->sim, id);
+    return process && (process->disk ? s_will_return (process) : process->alive);
+}
+
+//  All machines with disks lose power at once, and return in any order. Like any other fault, this must leave
+//  a majority of the voters, which it would not in the first moments of a cluster (replication 11).
 void
 nemesis_black_out (sim_t *sim)
 {
     uint64_t most = chance_of (&sim->chance.faults, 0.5) ? 300000 : 4000000;
-    if (!check_newest (sim) || !sim->plan.disks)
+    if (!check_newest (sim) || !sim->plan.disks
+        || !view_quorum (check_newest (sim), s_outlives_blackout, &(s_living_t) { .sim = sim }))
         return;
     sim->totals.blackouts++;
     TRACE (sim, "blackout");
