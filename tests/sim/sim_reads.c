@@ -9,6 +9,7 @@
 #include "protocol/slot.h"
 #include "protocol/status.h"
 #include "storage/replication/replica.h"
+#include "sim_gateway.h"
 #include "sim_tool.h"
 
 static constexpr uint64_t S_ROUND_TRIP = 20000; // Microseconds, with room to spare
@@ -143,6 +144,54 @@ scenario_read_heartbeat (sim_t *sim, char *why, size_t size)
     (void) storage_replicate (storage, now);
     if (s_is_answered (process, question))
         snprintf (why, size, "a heartbeat that may be older than a read confirms it");
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  The reads of one Redis connection
+
+static void
+s_keep_data (void *replies, bytes_t data)
+{
+    buf_add (replies, data.data, data.size);
+}
+
+static void
+s_ignore_close (void *)
+{
+}
+
+static void
+s_send_command (sim_t *sim, sim_socket_t *socket, const char *command)
+{
+    gateways_write (socket, bytes_str (command));
+    quiet_run (sim, sim->now + 2 * S_ROUND_TRIP);
+}
+
+void
+scenario_read_order (sim_t *sim, char *why, size_t size)
+{
+    const view_t *view = check_newest (sim);
+    uint32_t partition = slot_partition (slot_of_key (bytes_str ("key")), view->partitions);
+    process_t *primary = process_of (sim, view->parts[partition].primary);
+    process_t *other = sim->at[(primary->slot + 1) % sim->plan.slots];
+    buf_t replies = BUF_INIT, ignored = BUF_INIT;
+    sim_socket_t reader = { .index = 0, .arg = &replies, .on_data = s_keep_data, .on_close = s_ignore_close };
+    sim_socket_t writer = { .index = 1, .arg = &ignored, .on_data = s_keep_data, .on_close = s_ignore_close };
+    gateways_connect (other, &reader);
+    gateways_connect (primary, &writer);
+    s_send_command (sim, &writer, "SET key old\r\n");
+    s_block (sim, primary, CHANNEL_REQUESTS);
+    s_send_command (sim, &reader, "GET key\r\n");
+    sim->network->impaired = false;
+    s_send_command (sim, &reader, "GET key\r\n");
+    s_send_command (sim, &writer, "SET key new\r\n");
+    quiet_run (sim, sim->now + 2 * SIM_SECOND);
+    if (!bytes_is (buf_bytes (&replies), "$3\r\nnew\r\n$3\r\nnew\r\n"))
+        snprintf (why, size, "a read has overtaken an earlier one whose request was lost");
+    gateways_disconnect (&reader);
+    gateways_disconnect (&writer);
+    buf_clear (&replies);
+    buf_clear (&ignored);
 }
 
 //  ------------------------------------------------------------------------------------------------

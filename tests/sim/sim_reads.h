@@ -26,6 +26,10 @@ scenario_read_vote (sim_t *sim, char *why, size_t size);
 //  neither a write, nor its retry, nor a lock that it grants to a waiter.
 void
 scenario_lone_write (sim_t *sim, char *why, size_t size);
+//  The first of two GETs on a Redis connection is lost, and the key changes before it is repeated. The second
+//  must not return the older value. The plan must have gateways.
+void
+scenario_read_order (sim_t *sim, char *why, size_t size);
 //  Takes the replies to SIM_QUIET_CLIENT.
 void
 reads_on_reply (bytes_t body);

@@ -8,6 +8,7 @@
 #include "cluster/view/view_delta.h"
 #include "sim.h"
 #include "sim_fences.h"
+#include "sim_gateway.h"
 #include "sim_idle.h"
 #include "sim_limits.h"
 #include "sim_reads.h"
@@ -269,6 +270,7 @@ static const struct {
                     { "read_heartbeat", scenario_read_heartbeat, false },
                     { "quiet_epoch", scenario_read_across_wipe, false },
                     { "read_vote", scenario_read_vote, false },
+                    { "order_reads", scenario_read_order, false },
                     { "lone_vote", scenario_lone_write, false },
                     { "lone_write", scenario_lone_write, false },
                     { "lone_commit", scenario_lone_write, true },
@@ -293,6 +295,8 @@ scenario_run (const char *rule, char *why, size_t size)
     s_scenario_fn *run = s_scenarios[at].run;
     sim.plan.trusts_leases = run == s_lease_view || run == s_lease_after || run == s_read_confirm;
     sim.plan.copies = run == scenario_read_across_wipe ? 1 : sim.plan.copies;
+    if (run == scenario_read_order)
+        gateways_plan (&sim);
     quiet_start (&sim);
     if (quiet_settle (&sim, why, size)) {
         why[0] = 0;
