@@ -152,6 +152,11 @@ def lists_incompatibilities(target):
             check(set(tool.stop(6).listed("incompatible")) == expected, "--follow lists each problem once")
 
 
+def install_redis_server(directory):
+    """Debian's redis-tools has the server, but under the name of its checker."""
+    os.symlink(shutil.which("redis-server") or shutil.which("redis-check-rdb"), directory + "/redis-server")
+
+
 def reads_rdb_files(target):
     with Redis() as redis, Wire(redis.address) as source, tempfile.TemporaryDirectory() as scratch, \
             tempfile.TemporaryDirectory() as programs:
@@ -168,7 +173,7 @@ def reads_rdb_files(target):
         with open(rdb, "rb") as file:
             original = file.read()
         run(rdb).ends(1, "NOTFOUND", "install the server that wrote the file")
-        os.symlink(shutil.which("redis-server") or shutil.which("redis-check-rdb"), programs + "/redis-server")
+        install_redis_server(programs)
         os.symlink(shutil.which("false"), programs + "/valkey-server")  # The next program gets its turn
         check(run(rdb, ZGRID_IMPORT_PASSWORD="unused").ends(0).lines[-1]["verified"] == 7, "the keys of the file")
         check((target.size("file"), target.size("file:5")) == (6, 1), "the databases of the file")
@@ -190,10 +195,12 @@ def reads_rdb_files(target):
 
 
 def reads_append_only_files(target):
-    with Redis() as redis, Wire(redis.address) as source, tempfile.TemporaryDirectory() as scratch:
+    with Redis() as redis, Wire(redis.address) as source, tempfile.TemporaryDirectory() as scratch, \
+            tempfile.TemporaryDirectory() as programs:
         def run(path, *flags):
-            return target.start(path, "--map", "aof", *flags, TMPDIR=scratch)
+            return target.start(path, "--map", "aof", *flags, TMPDIR=scratch, PATH=programs)
 
+        install_redis_server(programs)
         send_all(source, [("SET", "old", 1), ("SET", "gone", 1), ("CONFIG", "SET", "appendfsync", "always", "appendonly", "yes")])
         idle = b"aof_rewrite_in_progress:0\r\naof_rewrite_scheduled:0"
         wait("the base is written", lambda: idle in source.value("INFO", "persistence"), 30)
