@@ -325,6 +325,30 @@ def follows_refilled_queues(server):
         server.expect("default", renamed, ["new"], 0, 1)
 
 
+def follows_queues_behind_other_types(server):
+    """Commands treat the jobs alike on every route, even if a string or a set has taken the queue's key."""
+    def lua(steps):
+        return b" ".join(b"redis.call('%s')" % step.replace(b" ", b"','") for step in steps)
+
+    routes = (lambda steps: [[step] for step in steps], lambda steps: [steps], lambda steps: [[b"MULTI", *steps, b"EXEC"]],
+              lambda steps: [[b'EVAL "%s" 0' % lua(steps)]], lambda steps: [[script(lua(steps))]])
+    moved, fresh = (["first", "second", "new"], 0, 1), (["new"], 0, 0)
+    cases = [(b"SETNX @ text", steps, fresh) for steps in (
+        b"SET @ other,GETDEL @", b"GETSET @ other,GETDEL @", b"MSET @ 1 @spare 2,GETDEL @", b"SET @ other PXAT 1",
+        b"EXPIRE @ 0", b"GETEX @ PXAT 1", b"SET @spare other,RENAME @spare @,GETDEL @")]
+    cases += [(b"SADD @ member", b"SET @ other,GETDEL @", fresh), (b"SADD @ member", b"EXPIRE @ 0", fresh)]
+    cases += [(b"SETNX @ text", steps, moved) for steps in (
+        b"GETDEL @", b"SETNX @ other,GETDEL @", b"EXPIRE @ 100,GETDEL @", b"APPEND @ more,RENAME @ @spare")]
+    for number, (route, (before, steps, expected)) in enumerate(itertools.product(routes, cases)):
+        queue = b"behind%d" % number
+        server.fill("default", queue, [])
+        server.redis(before.replace(b"@", queue))
+        for commands in route((steps + b",RPUSH @ new,RENAME @ @renamed").replace(b"@", queue).split(b",")):
+            server.redis(*commands)
+        server.expect("default", queue, [], 0, 0)
+        server.expect("default", queue + b"renamed", *expected)
+
+
 def scenario():
     with Disk(sync="no") as disk:
         disk.node.start("--data-dir", disk.data).ready()
@@ -333,7 +357,8 @@ def scenario():
             server = Server(disk, peer, connection)
             for test in (dumps_all_jobs, copies_leases_of_all_kinds, copies_busy_queues, loads_only_whole_resp_entries,
                          fails_after_evictions, names_what_it_omits, reads_without_using, follows_redis_commands,
-                         overwrites_jobs_only_if_asked, follows_long_scripts, follows_refilled_queues):
+                         overwrites_jobs_only_if_asked, follows_long_scripts, follows_refilled_queues,
+                         follows_queues_behind_other_types):
                 test(server)
 
 

@@ -96,7 +96,9 @@ s_keeps_jobs (const op_context_t *call)
     return !call->place.entry && call->grouped && (has_cause || !is_del) && !hidden_jobs_can_move (call);
 }
 
-//  A queue has no entry while all its jobs are leased or delayed.
+//  A queue has no entry while all its jobs are leased or delayed, so a value of another type may have taken
+//  its key. That type must not matter, because a sandbox predicts the effect from the record alone
+//  (rehearsal_changes.c).
 static bool
 s_may_affect_jobs (const op_context_t *call)
 {
@@ -106,13 +108,13 @@ s_may_affect_jobs (const op_context_t *call)
         case OP_DEL:
             return entry || !(given & (OPT_ifversion | OPT_ifeq));
         case OP_PUT:
-            return entry ? entry_is_list (entry) : !(given & (OPT_nx | OPT_ifversion | OPT_ifeq));
+            return !(given & OPT_nx) && (entry || !(given & (OPT_ifversion | OPT_ifeq)));
         case OP_UPDATE:
             return given & OPT_TTLS && call_may_hold_jobs (call);
         case OP_PERSIST:
             return entry_is_list (entry);
         default:
-            return op_has_trait (call->request->op, TRAIT_EXPIRES) && entry_is_list (entry);
+            return op_has_trait (call->request->op, TRAIT_EXPIRES) && entry;
     }
 }
 
@@ -150,6 +152,8 @@ s_apply_outcome (op_context_t *call, const request_t *queue)
         return s_change_schedule (call, queue, &deadline)
                && leased_jobs_set_expiry (call, queue, hidden_jobs_wall_time (call, deadline));
     }
+    if (call->place.entry && op_has_trait (queue->op, TRAIT_EXPIRES)) // That TTL is not the queue's
+        return true;
     //  An UPDATE may merely have popped the last ready job.
     return (queue->op == OP_UPDATE && !s_has_past_expiry (call)) || hidden_jobs_discard (call, queue);
 }
