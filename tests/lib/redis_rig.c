@@ -248,7 +248,7 @@ s_open (redis_rig_t *self, const gateway_config_t *config, gateway_group_t *grou
     bool threads = self->threads, runs_at_primary = self->runs_at_primary;
     gateway_config_t usual = redis_rig_config ();
     storage_config_t storage = { .actors = 1,
-                                 .partitions = 16,
+                                 .partitions = config ? config->partitions : usual.partitions,
                                  .maps_max = 100,
                                  .key_max = 65536,
                                  .value_max = 64u << 20,
@@ -315,7 +315,7 @@ redis_rig_close (redis_rig_t *self)
 void
 redis_rig_set_view (redis_rig_t *self, uint64_t version, uint32_t members)
 {
-    view_t *view = view_new (redis_rig_config ().partitions);
+    view_t *view = view_new (self->config.partitions);
     ck_assert_ptr_nonnull (view);
     view->version = version;
     view->members = mem_alloc_zero (members, sizeof (member_t));

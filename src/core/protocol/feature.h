@@ -19,6 +19,7 @@ enum {
     FEATURE_READ_QUORUM = 8, // CONFIRM, CONFIRMED and the option vote; reads are confirmed by default
     FEATURE_ONE_ROUND = 8,   // Intents that are decided by parts; the options `execute` and `minsync`
     FEATURE_NATIVE_TALLY = 8, // Reports also count the messages that only native patterns receive
+    FEATURE_ATOMIC_FLUSH = 8, // With one partition, a gateway's EXEC may contain DESTROY
 };
 
 #endif

@@ -7,6 +7,7 @@
 #include "lib/test.h"
 #include "redis/connection/gateway_impl.h"
 #include "base/mem.h"
+#include "protocol/feature.h"
 #include "router/transactions/resolver.h"
 
 static redis_rig_t s_rig;
@@ -542,6 +543,90 @@ TEST (a_transaction_may_have_only_flushes)
                     "+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n");
     redis_rig_words (&s_rig, "EXEC", "*4\r\n+OK\r\n+OK\r\n+OK\r\n+OK");
     redis_rig_words (&s_rig, "DBSIZE", ":0");
+}
+
+static void
+s_open_one_partition (uint32_t level)
+{
+    gateway_config_t config = redis_rig_config ();
+    config.partitions = 1;
+    redis_rig_close (&s_rig);
+    redis_rig_open (&s_rig, &config);
+    s_rig.gateway->context.format.level = level;
+}
+
+//  Below the level, the transaction is divided into steps, which gives the same replies.
+TEST_LOOP (one_partition_accepts_a_flush_among_other_commands, 0, 2)
+{
+    static const redis_line_t lines[] = {
+        { "MSET a 1 b 1 c 1", "+OK" },
+        { "WATCH c", "+OK" },
+        { "MULTI", "+OK" },
+        { "INCR a", "+QUEUED" },
+        { "FLUSHDB", "+QUEUED" },
+        { "INCR a", "+QUEUED" },
+        { "GET b", "+QUEUED" },
+        { "EXEC", "*4\r\n:2\r\n+OK\r\n:1\r\n$-1" },
+        { "SET b 1", "+OK" },
+        { "MULTI", "+OK" },
+        { "MSETNX x 1 y 1", "+QUEUED" },
+        { "SELECT 1", "+QUEUED" },
+        { "SET far 1", "+QUEUED" },
+        { "FLUSHALL", "+QUEUED" },
+        { "SELECT 0", "+QUEUED" },
+        { "MSETNX b 2", "+QUEUED" },
+        { "KEYS *", "+QUEUED" },
+        { "DBSIZE", "+QUEUED" },
+        { "INCR a", "+QUEUED" },
+        { "EXEC", "*9\r\n:1\r\n+OK\r\n+OK\r\n+OK\r\n+OK\r\n:1\r\n*1\r\n$1\r\nb\r\n:1\r\n:1" },
+        { "MGET a b x", "*3\r\n$1\r\n1\r\n$1\r\n2\r\n$-1" },
+        { "SELECT 1", "+OK" },
+        { "DBSIZE", ":0" },
+    };
+    s_open_one_partition (FEATURE_ATOMIC_FLUSH - (uint32_t) _i);
+    REDIS_PLAY (&s_rig, lines);
+}
+
+TEST_LOOP (a_flush_shares_a_request_only_at_its_level, 0, 2)
+{
+    s_open_one_partition (FEATURE_ATOMIC_FLUSH - (uint32_t) _i);
+    s_rig.hold = OP_DESTROY;
+    redis_rig_says (&s_rig, "MULTI\r\nFLUSHDB\r\nSET a 1\r\n", "+OK\r\n+QUEUED\r\n+QUEUED\r\n");
+    redis_rig_says (&s_rig, "EXEC\r\n", _i ? "" : "*2\r\n+OK\r\n+OK\r\n");
+}
+
+//  Several flushes and the changes between them are undone, whichever allocation fails.
+TEST (a_flush_is_rolled_back_with_its_transaction)
+{
+    unsigned done = 0, refused = 0;
+    for (uint64_t nth = 1; nth < 150; nth++) {
+        s_open_one_partition (FEATURE_ATOMIC_FLUSH);
+        redis_rig_says (&s_rig, "SET a old\r\nSET b old\r\n", "+OK\r\n+OK\r\n");
+        redis_rig_send (&s_rig, 0,
+                        bytes_str ("MULTI\r\nDEL b\r\nFLUSHDB\r\nSET b x\r\nFLUSHALL\r\nSET a new\r\n"
+                                   "SELECT 1\r\nSET a new\r\n"));
+        gateway_body_t body;
+        size_t room;
+        memcpy (redis_connection_room (s_rig.talks[0], &room), "EXEC\r\n", 6);
+        redis_connection_read (s_rig.talks[0], 6);
+        gateway_settle (s_rig.gateway);
+        request_batch_t batch = { .moment = s_rig.moment };
+        buf_t out = BUF_INIT;
+        ck_assert (gateway_body (s_rig.gateway, &body) && wire_open (body.body, &batch.reader));
+        mem_fail_at (nth);
+        (void) storage_batch (s_rig.storage, &batch, &out, SIZE_MAX);
+        mem_fail_at (0);
+        buf_clear (&out);
+        redis_rig_send (&s_rig, 1, bytes_str ("GET a\r\nGET b\r\nDBSIZE\r\nSELECT 1\r\nDBSIZE\r\n"));
+        bytes_t said = buf_bytes (&s_rig.said[1]);
+        bool is_done = bytes_is (said, "$3\r\nnew\r\n$-1\r\n:1\r\n+OK\r\n:1\r\n");
+        ck_assert_msg (is_done || bytes_is (said, "$3\r\nold\r\n$3\r\nold\r\n:2\r\n+OK\r\n:0\r\n"),
+                       "at %d: %.*s", (int) nth, (int) said.size, said.data);
+        done += is_done;
+        refused += !is_done;
+    }
+    ck_assert_uint_gt (done, 20);
+    ck_assert_uint_gt (refused, 10);
 }
 
 TEST (listings_see_the_earlier_commands_only)

@@ -4,7 +4,7 @@
 #include "redis/connection/route.h"
 
 #define S_HAS(name) (obstacles & OBSTACLE_##name)
-#define S_ALL (OBSTACLE_RESERVED * 2U - 1)
+#define S_ALL (OBSTACLE_FLUSHES * 2U - 1)
 
 //  These functions state the rules a second time, independently of the table.
 
@@ -28,7 +28,7 @@ s_execution (route_t first, unsigned obstacles)
                           || S_HAS (SEES_DEFAULT_TTL) || S_HAS (OVERSIZE);
     bool reaches_keys = !S_HAS (NO_KEYS) && !S_HAS (SEVERAL_DATABASES) && !S_HAS (OUT_OF_REACH);
     bool stays_here = S_HAS (NO_RUN) || S_HAS (NOLOOP) || S_HAS (LONG_RUNNING) || S_HAS (ONLY_READS)
-                      || S_HAS (FAILED);
+                      || S_HAS (FAILED) || S_HAS (FLUSHES);
     if (first == ROUTE_RECORDS && !needs_handlers)
         return ROUTE_RECORDS;
     return first != ROUTE_SANDBOX && reaches_keys && !stays_here ? ROUTE_IN_PLACE : ROUTE_SANDBOX;
@@ -41,7 +41,9 @@ s_commit (route_t first, unsigned obstacles)
     if (S_HAS (SLICED) || first == ROUTE_COMMITTER)
         return ROUTE_COMMITTER;
     if (first != ROUTE_DIRECT && !S_HAS (SEVERAL_PARTITIONS))
-        return first == ROUTE_EXEC && is_ordinary && !S_HAS (MANY_CONDITIONS) ? ROUTE_EXEC : ROUTE_LARGE_EXEC;
+        return first == ROUTE_EXEC && is_ordinary && !S_HAS (MANY_CONDITIONS) && !S_HAS (FLUSHES)
+                   ? ROUTE_EXEC
+                   : ROUTE_LARGE_EXEC;
     return is_ordinary && !S_HAS (NO_BORROWING) && !S_HAS (WOULD_OVERTAKE) ? ROUTE_DIRECT : ROUTE_COMMITTER;
 }
 

@@ -118,7 +118,9 @@ s_run_merged (redis_request_t *request)
     request->command = command_find (request_arg (request, 0));
     if (request->connection->tracker)
         tracker_begin (request, false);
-    if (fits && !multi_plan (multi, &culprit))
+    if (fits
+        && !multi_plan (multi, gateway_config (request->gateway)->partitions,
+                        gateway_format (request->gateway).level, &culprit))
         transaction_run (request, trial_run);
     else {
         multi_clear (multi);

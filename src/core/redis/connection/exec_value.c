@@ -51,6 +51,14 @@ exec_value_record (exec_value_t *self, const grid_request_t *record)
 }
 
 void
+exec_value_flush (exec_value_t *self, bytes_t map)
+{
+    exec_value_record (self,
+                       &(grid_request_t) { OP_DESTROY, map, bytes_str (""), true, value_nil (), nullptr });
+    self->has_flush = true;
+}
+
+void
 exec_value_sequence (exec_value_t *self, bytes_t map, bytes_t key, bytes_t id)
 {
     const value_t value = value_bytes (id);
@@ -123,7 +131,7 @@ exec_value_obstacles (const exec_value_t *self)
            | (self->records_count > EXEC_RECORDS_SMALL ? OBSTACLE_MANY_RECORDS : 0U)
            | (self->conditions_count > EXEC_RECORDS_SMALL ? OBSTACLE_MANY_CONDITIONS : 0U)
            | (self->has_oversize ? OBSTACLE_OVERSIZE : 0U) | (self->is_sliced ? OBSTACLE_SLICED : 0U)
-           | (self->takeovers_count ? OBSTACLE_RESERVED : 0U);
+           | (self->takeovers_count ? OBSTACLE_RESERVED : 0U) | (self->has_flush ? OBSTACLE_FLUSHES : 0U);
 }
 
 bool

@@ -14,6 +14,7 @@ typedef struct {
     bool takes_job;     // See collection_takes_job
     bool has_oversize;  // The records may move a stored value that exceeds limits.value_max
     bool is_whole;      // No record may hit a limit on its own, as for the changes of a sandbox
+    bool has_flush;     // See exec_value_flush
     bool spread;        // They are in several partitions
     buf_t conditions, records;
     buf_t takeovers; // Records that remove reservations. They are the gateway's own, not the client's
@@ -31,6 +32,9 @@ void
     exec_value_condition (exec_value_t *self, bytes_t map, bytes_t key, uint64_t version);
 void
     exec_value_record (exec_value_t *self, const grid_request_t *record);
+//  Adds a DESTROY of the map. It needs FEATURE_ATOMIC_FLUSH and a single partition, and cannot be sliced.
+void
+exec_value_flush (exec_value_t *self, bytes_t map);
 //  Adds a SEQUENCE with the ID of a publication (protocol/publication.h).
 void
     exec_value_sequence (exec_value_t *self, bytes_t map, bytes_t key, bytes_t id);

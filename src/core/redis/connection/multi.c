@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "data/partition/intent.h"
 #include "redis/protocol/resp_writer.h"
+#include "protocol/feature.h"
 #include "protocol/slot.h"
 #include "route.h"
 
@@ -16,6 +17,12 @@ bool
 multi_has_keys (const command_t *command)
 {
     return (command->first || command->flags & COMMAND_MOVABLEKEYS) && !(command->flags & COMMAND_PUBSUB);
+}
+
+bool
+multi_is_flush (const command_t *command)
+{
+    return command->flags & COMMAND_WRITE && !multi_has_keys (command);
 }
 
 bool
@@ -102,6 +109,20 @@ multi_queue (multi_t *self, const command_t *command, const bytes_t *args, uint3
 //  The commands with keys take effect together, in one *atomic step*, and the other commands between them run
 //  afterwards. That is equivalent to the order of the queue unless one of those affects or observes keys.
 
+bool
+multi_is_atomic (const multi_t *self, const command_t *command)
+{
+    return multi_has_keys (command) || (self->has_atomic_flushes && multi_is_flush (command));
+}
+
+queued_t *
+multi_end_of_step (const multi_t *self, queued_t *first)
+{
+    while (first && (self->has_atomic_flushes || !multi_is_flush (first->command)))
+        first = first->next;
+    return first;
+}
+
 static unsigned
 s_command_obstacles (const queued_t *queued, const multi_t *multi)
 {
@@ -134,18 +155,18 @@ s_is_ordered_message (const queued_t *queued, const multi_t *multi)
 
 //  With watched keys, no command may run before they have been checked.
 static s_step_t
-s_survey (const multi_t *multi)
+s_survey (queued_t *first, const queued_t *end, bool watches, const multi_t *multi)
 {
-    s_step_t step = { .first = multi->watched_count ? multi->first : NULL };
+    s_step_t step = { .first = watches ? first : NULL };
     unsigned obstacles = 0;
     bool listed = false;
-    for (queued_t *queued = multi->first; queued; queued = queued->next) {
+    for (queued_t *queued = first; queued != end; queued = queued->next) {
         listed = listed || (step.first && queued->command->flags & COMMAND_LISTS_KEYS);
         if (s_is_ordered_message (queued, multi)) {
             step.first = step.first ? step.first : queued;
             obstacles |= OBSTACLE_PUBLISHES;
         }
-        if (!multi_has_keys (queued->command))
+        if (!multi_is_atomic (multi, queued->command))
             continue;
         bool writes = queued->command->flags & (COMMAND_WRITE | COMMAND_MAY_WRITE);
         //  Only a sandbox can hide the default TTL of a key that has just been stored
@@ -167,7 +188,7 @@ static const char *
 s_order_fault (const s_step_t *step, const queued_t *queued, bool before_write)
 {
     const command_t *command = queued->command;
-    if (multi_has_keys (command) || command->flags & COMMAND_LISTS_KEYS)
+    if (command->flags & COMMAND_LISTS_KEYS)
         return NULL;
     //  HELLO may authenticate too, and the sandbox replies in one protocol
     bool greets = command->id == COMMAND_ID_HELLO && queued->count > (step->sandboxed ? 1 : 2);
@@ -177,42 +198,60 @@ s_order_fault (const s_step_t *step, const queued_t *queued, bool before_write)
     return NULL;
 }
 
-//  A flush takes no locks, so it cannot join the atomic step. Returns one that would have to, or NULL.
+//  A flush takes no locks, so it can join the atomic step only if one log entry holds it all. Without other
+//  commands on data it need not, and then also works with an AP map or a full disk. Returns a flush that
+//  has to be refused, or NULL.
 static const command_t *
-s_find_misplaced_flush (const multi_t *self)
+s_place_flushes (multi_t *self, uint32_t partitions, uint32_t level)
 {
-    const command_t *flush = NULL;
-    bool uses_keys = self->watched_count > 0;
+    const command_t *flush = nullptr;
+    bool uses_keys = self->watched_count > 0, has_several = false;
     for (const queued_t *queued = self->first; queued; queued = queued->next)
         if (multi_has_keys (queued->command) || queued->command->rights == RIGHT_READ)
             uses_keys = true;
-        else if (queued->command->flags & COMMAND_WRITE)
+        else if (multi_is_flush (queued->command)) {
+            has_several = flush != nullptr;
             flush = queued->command;
-    return uses_keys ? flush : NULL;
+        }
+    self->has_atomic_flushes = (uses_keys || has_several) && partitions == 1 && level >= FEATURE_ATOMIC_FLUSH;
+    return uses_keys && partitions > 1 ? flush : nullptr;
 }
 
-const char *
-multi_plan (multi_t *self, const command_t **culprit_p)
+static const char *
+s_plan_step (multi_t *self, queued_t *first, const queued_t *end, const command_t **culprit_p)
 {
-    if ((*culprit_p = s_find_misplaced_flush (self)))
-        return "cannot be atomic together with commands on keys; send it before MULTI or after EXEC";
-    s_step_t step = s_survey (self);
+    bool watches = first == self->first && self->watched_count;
+    s_step_t step = s_survey (first, end, watches, self);
     bool before_write = step.last_write != NULL;
     for (queued_t *queued = step.first; step.last && queued != step.last->next; queued = queued->next) {
         const command_t *command = queued->command;
-        const char *fault = s_order_fault (&step, queued, before_write);
+        bool is_atomic = multi_is_atomic (self, command);
+        const char *fault = is_atomic ? nullptr : s_order_fault (&step, queued, before_write);
         *culprit_p = command;
         if (fault)
             return fault;
         queued->sandboxed = step.sandboxed
-                            && (multi_has_keys (command) || command->flags & COMMAND_LISTS_KEYS
+                            && (is_atomic || command->flags & COMMAND_LISTS_KEYS
                                 || command->group == COMMAND_GROUP_SCRIPTING);
         before_write = before_write && queued != step.last_write;
     }
-    bool has_keys = step.last || self->watched_count;
-    for (queued_t *queued = step.first; has_keys && queued; queued = queued->next)
+    bool has_keys = step.last || watches;
+    for (queued_t *queued = step.first; has_keys && queued != end; queued = queued->next)
         queued->sandboxed = queued->sandboxed || s_is_ordered_message (queued, self);
     return NULL;
+}
+
+const char *
+multi_plan (multi_t *self, uint32_t partitions, uint32_t level, const command_t **culprit_p)
+{
+    if ((*culprit_p = s_place_flushes (self, partitions, level)))
+        return "cannot be atomic together with commands on keys; send it before MULTI or after EXEC";
+    const char *fault = nullptr;
+    for (queued_t *first = self->first, *end; first && !fault; first = end ? end->next : nullptr) {
+        end = multi_end_of_step (self, first);
+        fault = s_plan_step (self, first, end, culprit_p);
+    }
+    return fault;
 }
 
 //  ------------------------------------------------------------------------------------------------

@@ -35,6 +35,7 @@ typedef struct {
     bool broken;         // A command could not be queued: EXEC fails
     bool orders_messages;  // PUBLISH is part of the atomic step
     bool has_default_ttl;  // One of its databases has one
+    bool has_atomic_flushes; // Set by multi_plan: they are part of the atomic step
     uint32_t slot;       // Slot of the keys plus 1; 0: no keys so far
     uint32_t count;      // Number of commands
     uint32_t records;    // Keys of all commands, plus commands without keys
@@ -78,9 +79,16 @@ void
 multi_unwatch (multi_t *self);
 
 //  Decides which commands run in the sandbox. Returns NULL, or the reason why the commands cannot take
-//  effect in their order, with the offending command in *culprit_p.
+//  effect in their order, with the offending command in *culprit_p. `level` is the cluster's format level.
 const char *
-multi_plan (multi_t *self, const command_t **culprit_p);
+multi_plan (multi_t *self, uint32_t partitions, uint32_t level, const command_t **culprit_p);
+//  True if the command belongs to an atomic step. Valid after multi_plan.
+bool
+multi_is_atomic (const multi_t *self, const command_t *command);
+//  A flush that is not part of an atomic step divides the transaction into several steps. Returns the flush
+//  that ends the step which begins at `first`, or NULL.
+queued_t *
+multi_end_of_step (const multi_t *self, queued_t *first);
 
 //  Resets everything. There must be no transaction.
 void
@@ -89,6 +97,9 @@ multi_clear (multi_t *self);
 //  True if the command has keys, so that its records belong to the atomic part of EXEC.
 bool
 multi_has_keys (const command_t *command);
+//  True for FLUSHDB and FLUSHALL.
+bool
+multi_is_flush (const command_t *command);
 //  True for a valid SELECT. Sets *database_p then.
 bool
 multi_selects (const queued_t *queued, uint32_t databases, uint32_t *database_p);

@@ -62,6 +62,7 @@ enum {
     OBSTACLE_OVERSIZE = 1 << 24,           // A stored value may exceed limits.value_max
     OBSTACLE_SLICED = 1 << 25,             // The changes need several messages (ADR 69)
     OBSTACLE_RESERVED = 1 << 26,           // The commit takes over the locks of a reservation
+    OBSTACLE_FLUSHES = 1 << 27,            // It empties a database, which needs a single partition
 };
 
 #define OBSTACLES_TO_LOOKING_AHEAD                                                                           \
@@ -79,11 +80,11 @@ static const unsigned route_ruled_out_by[ROUTE_COUNT] = {
                        | OBSTACLE_SEES_DEFAULT_TTL | OBSTACLE_OVERSIZE,
     [ROUTE_IN_PLACE]   = OBSTACLE_NO_RUN | OBSTACLE_NO_KEYS | OBSTACLE_SEVERAL_DATABASES | OBSTACLE_NOLOOP
                        | OBSTACLE_OUT_OF_REACH | OBSTACLE_LONG_RUNNING | OBSTACLE_ONLY_READS
-                       | OBSTACLE_FAILED,
+                       | OBSTACLE_FAILED | OBSTACLE_FLUSHES,
     [ROUTE_SANDBOX]    = 0,
 
     [ROUTE_EXEC]       = OBSTACLE_SEVERAL_PARTITIONS | OBSTACLE_SLICED | OBSTACLE_MANY_RECORDS
-                       | OBSTACLE_MANY_CONDITIONS | OBSTACLE_OVERSIZE | OBSTACLE_RESERVED,
+                       | OBSTACLE_MANY_CONDITIONS | OBSTACLE_OVERSIZE | OBSTACLE_RESERVED | OBSTACLE_FLUSHES,
     [ROUTE_LARGE_EXEC] = OBSTACLE_SEVERAL_PARTITIONS | OBSTACLE_SLICED,
     [ROUTE_DIRECT]     = OBSTACLE_NO_BORROWING | OBSTACLE_WOULD_OVERTAKE | OBSTACLE_SLICED
                        | OBSTACLE_MANY_RECORDS | OBSTACLE_OVERSIZE | OBSTACLE_RESERVED,

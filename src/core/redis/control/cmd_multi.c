@@ -57,6 +57,7 @@ cmd_exec (redis_request_t *request)
     const command_t *culprit;
     const char *fault;
     char text[256];
+    uint32_t level = gateway_format (request_gateway (request)).level;
     multi->orders_messages = publisher_is_ordered (request_gateway (request));
     multi->has_default_ttl = s_has_default_ttl (request, multi);
     if (!multi->open)
@@ -67,7 +68,7 @@ cmd_exec (redis_request_t *request)
     } else if (multi->unguarded) {
         multi_clear (multi);
         request_fail (request, "EXECABORT Transaction discarded because of: WATCH had failed");
-    } else if ((fault = multi_plan (multi, &culprit))) {
+    } else if ((fault = multi_plan (multi, request_config (request)->partitions, level, &culprit))) {
         multi_clear (multi);
         snprintf (text, sizeof text, "EXECABORT Transaction discarded because of: %s %s", culprit->name,
                   fault);

@@ -62,9 +62,12 @@ job_offer_obstacles (const redis_request_t *request, const script_job_t *job)
         if (!takes_any_key && s_partition (gateway, key) != partition)
             return OBSTACLE_OUT_OF_REACH;
     }
-    for (const script_step_t *step = job->steps; step < job->steps + job->count; step++)
+    for (const script_step_t *step = job->steps; step < job->steps + job->count; step++) {
         if (step->database != connection->database)
             return OBSTACLE_SEVERAL_DATABASES;
+        if (multi_is_flush (step->request->command))
+            return OBSTACLE_FLUSHES;
+    }
     return 0;
 }
 

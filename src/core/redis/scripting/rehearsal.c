@@ -45,6 +45,27 @@ s_shrink (buf_t *buf)
     buf_reset (buf);
 }
 
+//  The copies are then all that the database holds.
+static bool
+s_is_flushed (const rehearsal_t *self, uint32_t database)
+{
+    for (size_t at = 0; at < self->flushed.size; at += sizeof database)
+        if (memcmp (self->flushed.data + at, &database, sizeof database) == 0)
+            return true;
+    return false;
+}
+
+//  Returns false if out of memory.
+static bool
+s_note_flush (rehearsal_t *self, const command_t *command)
+{
+    for (uint32_t database = 0; database < gateway_config (self->gateway)->databases; database++)
+        if ((database == self->caller.database || command->flags & COMMAND_ALL_DATABASES)
+            && !s_is_flushed (self, database))
+            buf_add (&self->flushed, &database, sizeof database);
+    return !self->flushed.failed;
+}
+
 //  Applies PUT, DEL or EXISTS to the copy of a key. Returns true if the status is OK.
 static bool
 s_apply (rehearsal_t *self, op_t op, const read_key_t *key)
@@ -94,7 +115,8 @@ s_load_key (rehearsal_t *self, uint32_t database, bytes_t name)
         wire_add_bytes (&self->missing, name);
         return true;
     }
-    if (!key->used && key->version && !(s_apply (self, OP_PUT, key) && rehearsal_add_owner (self, key)))
+    if (!key->used && key->version && !s_is_flushed (self, database)
+        && !(s_apply (self, OP_PUT, key) && rehearsal_add_owner (self, key)))
         return false;
     self->name_bytes += key->used ? 0 : name.size + self->connection->map.size + sizeof key->version;
     key->used = true;
@@ -212,7 +234,7 @@ s_leased_jobs (void *arg, bytes_t queue)
 {
     const rehearsal_t *self = arg;
     read_key_t *key = read_set_find (self->script->keys, self->caller.database, queue);
-    if (!key || key->has_ended_leases)
+    if (!key || key->has_ended_leases || s_is_flushed (self, key->database))
         return nullptr;
     key->has_copied_leases = key->leased || self->format.level >= FEATURE_QUEUE_MOVES;
     return key->leased;
@@ -321,6 +343,7 @@ rehearsal_destroy (rehearsal_t **self_p)
     buf_clear (&self->moved);
     buf_clear (&self->removal);
     buf_clear (&self->map);
+    buf_clear (&self->flushed);
     mem_free (self);
     *self_p = NULL;
 }
@@ -338,6 +361,7 @@ rehearsal_begin (rehearsal_t *self, const rehearsal_script_t *script)
     self->published = 0;
     self->lacks_enough = self->lacks_memory = self->has_skipped = self->has_released = false;
     self->fault = NULL;
+    buf_reset (&self->flushed);
     self->oversize = read_set_oversize (script->keys, gateway_config (self->gateway)->value_max);
     self->storage->largest_accepted = self->oversize.largest;
     script->changes->has_oversize = self->oversize.largest != 0;
@@ -401,7 +425,7 @@ s_delete_copies (rehearsal_t *self)
 void
 rehearsal_end (rehearsal_t *self)
 {
-    self->script->changes->is_sliced = s_needs_slices (self);
+    self->script->changes->is_sliced = !self->script->changes->has_flush && s_needs_slices (self);
     key_index_clear (&self->owners);
     if (self->has_released)
         read_set_forget_nodes (self->script->keys);
@@ -655,7 +679,7 @@ s_run (rehearsal_t *self, redis_request_t *request)
     gateway_config (self->gateway)->execute (request);
     request_release (request);
     while (gateway_body (self->gateway, &body)) {
-        if (request->command->flags & COMMAND_LISTS_KEYS) {
+        if (request->command->flags & COMMAND_LISTS_KEYS && !s_is_flushed (self, self->caller.database)) {
             if (!s_list (self, body.body))
                 return false;
             continue;
@@ -715,7 +739,9 @@ rehearsal_call (rehearsal_t *self, const bytes_t *args, uint32_t count, bytes_t 
     if (!s_load (self, command, args, count))
         return false;
     self->last = request_new_inner (self->connection, command, args, count);
-    return self->last && s_run_whole (self, reply);
+    if (!self->last || !s_run_whole (self, reply))
+        return false;
+    return !multi_is_flush (command) || reply->data[0] == '-' || s_note_flush (self, command);
 }
 
 const char *

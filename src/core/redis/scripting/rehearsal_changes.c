@@ -287,6 +287,8 @@ rehearsal_note (rehearsal_t *self, bytes_t body)
         if (self->script->keys->peeks)
             s_note_access (self, &request, &reply);
         self->was_too_big = self->was_too_big || reply.status == ZGRID_TOOBIG;
+        if (request.op == OP_DESTROY && reply.status == ZGRID_OK)
+            exec_value_flush (self->script->changes, request.map);
         if (!info->writes || info->routing != ROUTING_KEY
             || (reply.status != ZGRID_OK && !s_deletes_missing_key (self, &request, &reply)))
             continue;

@@ -35,6 +35,7 @@ struct rehearsal {
     buf_t moved;       // What RENAME or COPY has stored, or a page of a listing
     buf_t removal;     // See rehearsal_flush_removal
     buf_t map;
+    buf_t flushed; // The numbers of the databases that this run has emptied, as uint32_t
     commit_size_t *commit_size;
     bool counts_changes;          // The storage is executing a command, and not copying a key
     char failure[WIRE_ERROR_MAX]; // The error of a command that has failed halfway

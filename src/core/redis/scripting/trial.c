@@ -3,11 +3,12 @@
 #include "trial.h"
 
 #include "evaluation.h"
+#include "redis/connection/acl.h"
 #include "redis/connection/multi.h"
 #include "redis/connection/connection_impl.h"
 
 void
-trial_run (redis_request_t *exec, queued_t *first, transaction_outcome_fn *then)
+trial_run (redis_request_t *exec, queued_t *first, const queued_t *end, transaction_outcome_fn *then)
 {
     multi_t *multi = &request_connection (exec)->multi;
     uint32_t database = request_database (exec);
@@ -15,11 +16,13 @@ trial_run (redis_request_t *exec, queued_t *first, transaction_outcome_fn *then)
     if (!evaluation)
         return;
     multi->evaluation = evaluation;
-    for (queued_t *queued = first; queued; queued = queued->next) {
+    for (queued_t *queued = first; queued != end; queued = queued->next) {
         if (multi_selects (queued, request_config (exec)->databases, &database))
             evaluation_select (evaluation, database);
         if (!queued->sandboxed)
             continue;
+        if (multi_is_flush (queued->command)) // The sandbox has no audit log
+            acl_audit (queued->request);
         //  The handler of a script adds it to the evaluation, or fails. SCRIPT commands take effect here, so
         //  that the scripts after them see the result.
         if (queued->command->group == COMMAND_GROUP_SCRIPTING)

@@ -1,4 +1,4 @@
-//  trial: executes a transaction in the sandbox (evaluation.h), if records cannot express one of
+//  trial: executes a step of a transaction in the sandbox (evaluation.h), if records cannot express one of
 //  its commands: scripts, MSETNX, changes to hashes, RENAME and COPY across slots, and commands that list
 //  keys before a later write. All commands with keys run there in order, and their changes are committed
 //  together.
@@ -10,6 +10,6 @@
 
 //  A transaction_sandbox_fn.
 void
-    trial_run (redis_request_t *exec, queued_t *first, transaction_outcome_fn *then);
+    trial_run (redis_request_t *exec, queued_t *first, const queued_t *end, transaction_outcome_fn *then);
 
 #endif

@@ -785,7 +785,8 @@ s_committed (redis_request_t *request, const reply_t *reply, uint64_t mark)
     if (self->changes.is_sliced && self->conflicts < S_SLICED_ATTEMPTS)
         optimistic_renew_deadline (self);
     if (reply->status == ZGRID_MISMATCH || reply->status == ZGRID_LOCKED) {
-        s_retry (self, false);
+        //  A flush waits for all locks in its database, which it can do only without holding any itself.
+        s_retry (self, reply->status == ZGRID_LOCKED && self->changes.has_flush);
         return;
     }
     if (s_is_refusal (reply))

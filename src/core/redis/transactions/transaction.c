@@ -15,6 +15,7 @@
 #include "redis/connection/gateway_parts.h"
 #include "redis/connection/request_impl.h"
 #include "redis/connection/route.h"
+#include "protocol/status.h"
 
 //  A record, and the command that needs its reply.
 typedef struct {
@@ -29,8 +30,10 @@ struct transaction {
     queued_t *at;           // The current command
     bool collecting;        // Records of commands are being collected
     bool failed;            // Not all records could be added
-    bool sent;              // The atomic step
+    bool sent;              // The current step
+    bool flushed;           // It is not the first step
     bool running;           // Within s_continue
+    queued_t *end;          // Of the current step
     transaction_sandbox_fn *sandbox;
     exec_value_t value;
     s_item_t *items;
@@ -75,7 +78,10 @@ static void
 s_fail (transaction_t *self, const char *why)
 {
     char text[640];
-    snprintf (text, sizeof text, "EXECABORT Transaction discarded because of: %s", why);
+    snprintf (text, sizeof text, "%s because of: %s",
+              self->flushed ? "ERR Transaction stopped after FLUSHDB or FLUSHALL"
+                            : "EXECABORT Transaction discarded",
+              why);
     request_fail (s_end (self), text);
 }
 
@@ -99,7 +105,7 @@ s_write_reply (transaction_t *self)
 static bool
 s_accepts (const transaction_t *self, const grid_request_t *record)
 {
-    return self->collecting && op_info (record->op)->routing == ROUTING_KEY;
+    return self->collecting && (op_info (record->op)->routing == ROUTING_KEY || record->op == OP_DESTROY);
 }
 
 static bool
@@ -111,7 +117,10 @@ s_add (transaction_t *self, redis_request_t *request, const grid_request_t *reco
         self->failed = true;
         return false;
     }
-    exec_value_record (&self->value, record);
+    if (record->op == OP_DESTROY)
+        exec_value_flush (&self->value, record->map);
+    else
+        exec_value_record (&self->value, record);
     self->items[self->count++] = (s_item_t) { request, then, mark };
     return true;
 }
@@ -134,14 +143,14 @@ transaction_begin_command (queued_t *queued)
     request_release (request);
 }
 
-//  Runs the handlers of commands with keys, to collect their records.
+//  Runs the handlers of the step's atomic commands, to collect their records.
 static void
 s_collect (transaction_t *self)
 {
     uint32_t database = self->connection->database;
     self->collecting = true;
-    for (queued_t *queued = self->at; queued; queued = queued->next)
-        if (multi_has_keys (queued->command))
+    for (queued_t *queued = self->at; queued != self->end; queued = queued->next)
+        if (multi_is_atomic (&self->connection->multi, queued->command))
             transaction_begin_command (queued);
         else
             s_select (self, queued);
@@ -229,6 +238,8 @@ s_replied (redis_request_t *outer, const reply_t *reply, uint64_t mark)
         s_fail (self, REDIS_OOM);
     else if (reply->status == ZGRID_NOT_IN_AP_MODE)
         s_fail (self, "a map in ap mode has no transactions");
+    else if (reply->status != ZGRID_OK && reply->status != ZGRID_MAYBE && self->flushed)
+        s_fail (self, status_text ((int) reply->status));
     else if (reply->status != ZGRID_OK)
         request_fail_status (s_end (self), reply);
     else {
@@ -254,16 +265,16 @@ s_sandbox_ended (redis_request_t *outer, const reply_t *outcome, const char *ref
         s_continue (self);
 }
 
-//  Sends the atomic step. False: EXEC is waiting, or has failed.
+//  Sends the atomic part of the current step. False: EXEC is waiting, or has failed.
 static bool
 s_send (transaction_t *self)
 {
     const multi_t *multi = &self->connection->multi;
     buf_t *map = request_scratch (self->outer);
     self->sent = true;
-    for (const queued_t *queued = self->at; queued; queued = queued->next)
+    for (const queued_t *queued = self->at; queued != self->end; queued = queued->next)
         if (queued->sandboxed) {
-            self->sandbox (self->outer, self->at, s_sandbox_ended);
+            self->sandbox (self->outer, self->at, self->end, s_sandbox_ended);
             return false;
         }
     s_collect (self);
@@ -299,6 +310,18 @@ s_deliver (transaction_t *self, const redis_request_t *request)
     }
 }
 
+//  The flush that ends the current step is done.
+static void
+s_begin_next_step (transaction_t *self)
+{
+    multi_unwatch (&self->connection->multi);
+    buf_reset (&self->replies);
+    self->count = self->delivered = 0;
+    self->sent = false;
+    self->flushed = true;
+    self->end = multi_end_of_step (&self->connection->multi, self->end->next);
+}
+
 //  Runs commands until one has to wait.
 static void
 s_continue (transaction_t *self)
@@ -308,7 +331,7 @@ s_continue (transaction_t *self)
         queued_t *queued = self->at;
         //  With watched keys nothing may run before the grid has confirmed that they are unchanged
         if (!self->sent
-            && (multi_has_keys (queued->command) || queued->sandboxed
+            && (multi_is_atomic (&self->connection->multi, queued->command) || queued->sandboxed
                 || self->connection->multi.watched_count)
             && !s_send (self))
             return;
@@ -323,6 +346,8 @@ s_continue (transaction_t *self)
             self->running = false;
             return;
         }
+        if (queued == self->end)
+            s_begin_next_step (self);
     }
     if (!self->sent && self->connection->multi.watched_count && !s_send (self))
         return;
@@ -360,6 +385,7 @@ transaction_run (redis_request_t *request, transaction_sandbox_fn *sandbox)
     self->outer = request;
     self->sandbox = sandbox;
     self->at = connection->multi.first;
+    self->end = multi_end_of_step (&connection->multi, self->at);
     //  The sandbox needs the arguments of EXEC, and may start only after an earlier command has waited.
     if (!request_keep (request))
         return;

@@ -1,6 +1,6 @@
 //  transaction: executes EXEC. The records of all queued commands with keys are sent as one atomic request;
 //  its reply is distributed to the commands, each of which writes its part of EXEC's reply. Commands without
-//  keys start in their turn.
+//  keys start in their turn. A flush that cannot be atomic divides it into such steps (multi.h).
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef TRANSACTION_H_INCLUDED
 #define TRANSACTION_H_INCLUDED
@@ -9,11 +9,12 @@
 #include "redis/connection/redis_request.h"
 #include "redis/connection/multi.h"
 
-//  Receives the outcome of the atomic step, in which MISMATCH means that a watched key has changed. If it was
+//  Receives the outcome of a step, in which MISMATCH means that a watched key has changed. If the step was
 //  refused, `outcome` is NULL and `refusal` is the error.
 typedef void (transaction_outcome_fn) (redis_request_t *exec, const reply_t *outcome, const char *refusal);
-//  Executes the sandboxed commands from `first` on (trial.h).
-typedef void (transaction_sandbox_fn) (redis_request_t *exec, queued_t *first, transaction_outcome_fn *then);
+//  Executes the sandboxed commands from `first` up to, not including, `end` (trial.h).
+typedef void (transaction_sandbox_fn) (redis_request_t *exec, queued_t *first, const queued_t *end,
+                                       transaction_outcome_fn *then);
 
 //  What a connection may queue and watch. spread: its keys may be in several slots (cluster_spans).
 multi_limits_t

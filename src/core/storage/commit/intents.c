@@ -185,6 +185,17 @@ intents_admit_destroy (op_context_t *call, uint32_t first, uint32_t count)
     return call_again (call, INTENTS_RETRY_MS);
 }
 
+bool
+intents_admit_destroy_record (op_context_t *call, bytes_t map, const uint64_t own[2], bool patient)
+{
+    //  The index lists an intent under the inverted hash of each of its maps.
+    const intent_conflict_t conflict = { ~hash_key (&call->storage->secret, map), { own[0], own[1] } };
+    if (!intents_conflict (call->storage, call->partition, &conflict))
+        return true;
+    intents_drain (call->partition, call->moment.now);
+    return intents_refuse (call, patient);
+}
+
 room_t
 intents_promised (const storage_t *self)
 {

@@ -31,6 +31,9 @@ void
 //  True if DESTROY may empty its map in `count` local partitions from `first` on. False: replied.
 bool
     intents_admit_destroy (op_context_t *call, uint32_t first, uint32_t count);
+//  The same for a DESTROY within a transaction, which passes the locks of the two holders in `own`.
+[[nodiscard]] bool
+intents_admit_destroy_record (op_context_t *call, bytes_t map, const uint64_t own[2], bool patient);
 //  True if one of the partition's transactions may have been acknowledged before the call arrived, and has
 //  not changed the call's map yet. A request that looks at many keys must then call
 //  intents_await_acknowledged.

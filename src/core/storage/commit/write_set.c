@@ -5,6 +5,7 @@
 #include "storage/feeds/archive.h"
 #include "storage/feeds/replica_feed.h"
 #include "storage/feeds/replica_history.h"
+#include "storage/limits/storage_maps.h"
 #include "intents.h"
 
 #define S_KEEP (256U << 10) // Buffer size that is kept between sets
@@ -22,6 +23,7 @@ void
 write_set_clear (storage_t *storage)
 {
     buf_clear (&storage->write_set->notices);
+    buf_clear (&storage->write_set->dropped);
     buf_clear (&storage->pool.undo.items);
     buf_clear (&storage->pool.undo.keys);
 }
@@ -101,6 +103,56 @@ s_send_notices (storage_t *storage)
 }
 
 //  ------------------------------------------------------------------------------------------------
+//  Dropped stores
+
+typedef struct {
+    map_t *map;
+    store_t *store;
+    bool was_held;
+} dropped_store_t;
+
+bool
+write_set_reserve_drops (storage_t *storage, size_t count)
+{
+    buf_t *dropped = &storage->write_set->dropped;
+    bool has_room = !storage->pool.undo.is_open || buf_reserve (dropped, count * sizeof (dropped_store_t));
+    dropped->failed = false;
+    return has_room;
+}
+
+void
+write_set_drop_store (storage_t *storage, map_t *map, uint32_t local)
+{
+    if (!storage->pool.undo.is_open) {
+        map_drop_store (map, local);
+        return;
+    }
+    const dropped_store_t dropped = { map, map_store (map, local), map->held };
+    buf_add (&storage->write_set->dropped, &dropped, sizeof dropped);
+    map->held = true; // It looks empty now, so a new map could take its place
+    atomic_store_explicit (&map->stores[local], nullptr, memory_order_release);
+}
+
+//  The undo log refers to these stores, so it has to be closed first.
+static void
+s_end_drops (storage_t *storage, bool restores)
+{
+    for (buf_t *list = &storage->write_set->dropped; list->size;) {
+        dropped_store_t dropped;
+        list->size -= sizeof dropped;
+        memcpy (&dropped, list->data + list->size, sizeof dropped);
+        dropped.map->held = dropped.was_held;
+        if (!restores) {
+            store_destroy (&dropped.store);
+            continue;
+        }
+        uint32_t local = dropped.store->partition;
+        map_drop_store (dropped.map, local);
+        atomic_store_explicit (&dropped.map->stores[local], dropped.store, memory_order_release);
+    }
+}
+
+//  ------------------------------------------------------------------------------------------------
 //  Ending
 
 void
@@ -122,6 +174,7 @@ s_roll_back (storage_t *storage)
     if (part)
         read_guard_lock (part->shared, READ_GUARD_ALL_KEYS);
     store_roll_back (&storage->pool);
+    s_end_drops (storage, true);
     if (!part)
         return;
     write_set_rewind (part, self->sequence, self->removed);
@@ -133,11 +186,13 @@ s_close (storage_t *storage, bool publishes)
 {
     if (publishes) {
         store_keep_changes (&storage->pool);
+        s_end_drops (storage, false);
         s_send_notices (storage);
     } else
         s_roll_back (storage);
     buf_reset (&storage->write_set->notices);
     buf_trim (&storage->write_set->notices, S_KEEP);
+    buf_trim (&storage->write_set->dropped, S_KEEP);
     buf_trim (&storage->pool.undo.items, S_KEEP);
     buf_trim (&storage->pool.undo.keys, S_KEEP);
 }

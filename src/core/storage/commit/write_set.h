@@ -9,6 +9,7 @@
 #include "storage/feeds/change_feed.h"
 #include "data/partition/log_entry.h"
 
+struct map;
 struct op_context;
 struct partition;
 struct storage;
@@ -18,6 +19,7 @@ typedef struct write_set {
     struct partition *part;     // Where the set began
     uint64_t sequence, removed; // The partition's, before the first change
     buf_t notices;              // What watches, backups and key events will be told
+    buf_t dropped;              // See write_set_drop_store
     removal_t reason;           // Why entries are being removed
     bool is_trial;              // The changes will be rolled back, so they must not wake anyone or be counted
 } write_set_t;
@@ -40,6 +42,13 @@ write_set_close (struct op_context *call, bool publishes);
 //  Restores the versions of a partition after a rollback. The set does so for the partition where it began.
 void
 write_set_rewind (struct partition *part, uint64_t sequence, uint64_t removed);
+
+//  Like map_drop_store, but an open set can still restore the store. It needs write_set_reserve_drops first.
+void
+write_set_drop_store (struct storage *storage, struct map *map, uint32_t local);
+//  Returns false if out of memory.
+[[nodiscard]] bool
+write_set_reserve_drops (struct storage *storage, size_t count);
 
 //  Like replica_record_change and replica_feed, but delayed while a set is open.
 void

@@ -4,6 +4,7 @@
 #include "data/collections/string_commands.h"
 #include "data/partition/intent.h"
 #include "storage/limits/storage_limits.h"
+#include "storage/limits/storage_maps.h"
 #include "operations.h"
 
 #define S_NUMBER_SIZE 24 // The most bytes that a number takes as a value
@@ -64,7 +65,6 @@ s_size_after_patch (const request_t *request, size_t before)
 static room_t
 s_room_of_patch (op_context_t *call, const request_t *request, string_sizes_t *strings)
 {
-    call_turn_to (call, request);
     const entry_t *entry = call->place.entry;
     string_size_t before = { 0, 0 };
     uint32_t offset = key_index_find (&strings->keys, 0, request->key);
@@ -89,14 +89,13 @@ s_room_of_patch (op_context_t *call, const request_t *request, string_sizes_t *s
     return (room_t) { !before.block, after.block - before.block };
 }
 
-//  Estimated growth of the map by a record.
+//  Estimated growth of the map by the record at the call's place.
 static room_t
 s_room_of (op_context_t *call, const request_t *request)
 {
     room_t room = { 0, 0 };
     if (bytes_equal (request->map, intent_map ())) // Its records count instead
         return room;
-    call_turn_to (call, request);
     size_t present = call->place.entry ? entry_value (call->place.entry).size : 0;
     size_t taken = call->place.entry ? slab_block_size (entry_size (call->place.entry)) : 0;
     size_t size = s_value_size (request);
@@ -113,6 +112,17 @@ s_room_of (op_context_t *call, const request_t *request)
     return room;
 }
 
+//  Subtracts what a DESTROY of the map frees.
+static void
+s_subtract_map (op_context_t *call, bytes_t map, promise_t *growth)
+{
+    const store_t *store = map_find_store (call->storage, call->partition, map);
+    const store_t *nodes = companion_store (call->storage, call->partition, map);
+    uint64_t bytes = (store ? store->used_bytes : 0) + (nodes ? nodes->used_bytes : 0);
+    growth->entries -= sooner (growth->entries, store ? store_entries (store) : 0);
+    growth->bytes -= sooner (growth->bytes, bytes);
+}
+
 //  Sums the records for the first record's map. The pieces of a collection often replace data that the same
 //  transaction deletes, perhaps in another partition, so evicting for them in advance would be needless.
 static promise_t
@@ -121,10 +131,15 @@ s_growth_of_map (op_context_t *call, const exec_item_t *records, uint32_t count,
     promise_t sum = { 0 };
     string_sizes_t strings = { .keys.secret = &call->storage->secret };
     const request_t *creator = NULL; // The last UPDATE that creates its key
+    bool is_flushed = false;
     for (uint32_t at = 0; at < count; at++) {
         const request_t *request = &records[at].request;
         if (!bytes_equal (request->map, records->request.map))
             continue;
+        is_flushed = is_flushed || request->op == OP_DESTROY;
+        call_turn_to (call, request);
+        if (is_flushed)
+            call->place.entry = nullptr;
         room_t more = s_patches_string (request) ? s_room_of_patch (call, request, &strings)
                                                  : s_room_of (call, request);
         //  Successive additions to a new collection create only one entry.
@@ -139,6 +154,8 @@ s_growth_of_map (op_context_t *call, const exec_item_t *records, uint32_t count,
         else
             sum.bytes += more.bytes;
     }
+    if (is_flushed)
+        s_subtract_map (call, records->request.map, &sum);
     key_index_clear (&strings.keys);
     buf_clear (&strings.sizes);
     return sum;

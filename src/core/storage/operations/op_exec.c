@@ -5,6 +5,7 @@
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
 #include "base/text/utf8.h"
+#include "cluster/view/map_change.h"
 #include "data/collections/collection.h"
 #include "data/partition/intent.h"
 #include "storage/commit/min_sync.h"
@@ -53,6 +54,7 @@ typedef struct {
     bool needs_room;     // A record did not fit into the log entry beside values that were added for watchers
     bool must_succeed;   // During a trial: the failure of any record refuses the request
     bytes_t reservation; // The key of the reservation whose locks it takes over, or empty
+    flushed_owners_t owners;
     //  For an intent with `by_parts`
     bool prepares_by_parts, executes_stored;
     buf_t intent;        // A copy of its value
@@ -288,13 +290,13 @@ s_decode_options (const request_t *record, options_t *options, const char **why)
 
 //  Checks a record of EXEC and leaves its options in the call. False: replied.
 static bool
-s_check_record (op_context_t *call, const request_t *request)
+s_check_record (op_context_t *call, const request_t *request, bool is_flush)
 {
     const char *why = NULL;
     if (request->faulty)
         return s_refuse (call, request->faulty, request->fault);
     bool is_ack = request->op == OP_ACK && bytes_equal (call->request->map, intent_map ()); // From TRANSACT
-    if (!op_has_trait (request->op, TRAITS_IN_EXEC) && !is_ack)
+    if (!op_has_trait (request->op, TRAITS_IN_EXEC) && !is_ack && !is_flush)
         return s_refuse (call, ZGRID_MALFORMED, "EXEC may contain only single-key operations on entries");
     if (call->request->op == OP_PROBE
         && (op_info (request->op)->writes || op_has_trait (request->op, TRAIT_GUARD)))
@@ -312,17 +314,31 @@ s_check_record (op_context_t *call, const request_t *request)
     return true;
 }
 
+//  A gateway may add DESTROY if there is only one partition. An intent cannot hold it, because it locks only
+//  the keys that it names.
+static bool
+s_is_valid_flush (const s_exec_t *self, const request_t *record)
+{
+    return record->op == OP_DESTROY && self->call->storage->config.partitions == 1
+           && self->asked->op == OP_EXEC && bytes_equal (self->asked->map, intent_map ()) && !self->later
+           && !self->ends && !bytes_equal (record->map, intent_map ());
+}
+
 static bool
 s_check (s_exec_t *self)
 {
     op_context_t *call = self->call;
     uint32_t records = self->conditions + self->records + self->later;
+    const view_t *view = call->storage->cluster.view;
     bool is_from_mirror = call->options.given & OPT_mirror;
     for (uint32_t at = 0; at < records + self->later_conditions; at++) {
         const request_t *request = &self->items[at].request;
         bool is_record = at >= self->conditions && at < records;
-        if ((is_record && !s_check_record (call, request)) || !exec_check_place (call, request))
+        bool is_flush = s_is_valid_flush (self, request);
+        if ((is_record && !s_check_record (call, request, is_flush)) || !exec_check_place (call, request))
             return false;
+        if (is_flush && view && view_map (view, request->map)->protected)
+            return call_refuse (call, ZGRID_DENIED, MAP_PROTECTED_ERROR);
         if (is_record && !call->decided
             && !mirrored_maps_admit (call, request, is_from_mirror || call->options.given & OPT_mirror))
             return false;
@@ -511,7 +527,7 @@ s_abort (s_exec_t *self, unsigned op, bytes_t encoded)
 }
 
 static void
-s_run_record (const s_exec_t *self, const request_t *request, buf_t *replies)
+s_run_record (s_exec_t *self, const request_t *request, buf_t *replies)
 {
     op_context_t *call = self->call;
     buf_t *out = call->out;
@@ -521,7 +537,9 @@ s_run_record (const s_exec_t *self, const request_t *request, buf_t *replies)
     call->out = replies;
     call_turn_to (call, request);
     bool existed = call->place.entry != NULL;
-    if (replies->size > accepted_replies_max (call->storage))
+    if (request->op == OP_DESTROY)
+        call_destroy_in_group (call, &self->owners);
+    else if (replies->size > accepted_replies_max (call->storage))
         s_refuse_long_replies (call);
     else
         call_dispatch (call, self->handlers[request->op]);
@@ -537,7 +555,7 @@ s_run_record (const s_exec_t *self, const request_t *request, buf_t *replies)
 //  Runs a record of an intent with `by_parts`. It makes the same random choices in the trial as later, on
 //  whichever member.
 static void
-s_run_repeatably (const s_exec_t *self, const request_t *request, uint32_t position, buf_t *replies)
+s_run_repeatably (s_exec_t *self, const request_t *request, uint32_t position, buf_t *replies)
 {
     storage_t *storage = self->call->storage;
     uint64_t random = storage->random;
@@ -621,6 +639,10 @@ s_apply (s_exec_t *self, uint64_t result)
         call->storage->histories.transaction = intent_transaction (self->items[self->conditions].request.key);
     write_set_end (call);
     call->storage->histories.transaction = 0;
+    if (call->status == ZGRID_OK)
+        call_forget_owners (call, &self->owners);
+    buf_clear (&self->owners.records);
+    self->owners = (flushed_owners_t) { 0 };
     buf_clear (&replies);
 }
 
@@ -813,6 +835,13 @@ s_pass_gate (s_exec_t *self)
     for (uint32_t at = 0; at < executed + self->later_conditions; at++) {
         const request_t *request = &self->items[at].request;
         request_t destination;
+        if (request->op == OP_DESTROY) {
+            call->request = self->asked;
+            if (!intents_admit_destroy_record (call, request->map, access.own_intents,
+                                               !self->reservation.size))
+                return false;
+            continue;
+        }
         if (at == executed) { // The intent only locks these keys
             access.exempt |= KEY_EXPIRED;
             access.reserves = !self->later && !self->conditions; // Any other intent checks or writes them

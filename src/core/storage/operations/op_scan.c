@@ -7,11 +7,13 @@
 #include "storage/limits/storage_maps.h"
 #include "storage/commit/min_sync.h"
 #include "storage/commit/replica_lock.h"
+#include "storage/commit/write_set.h"
 #include "storage/maps/kept_count.h"
 #include "storage/requests/lapse_log.h"
 #include "storage/companions/job_lease.h"
 #include "storage/queues/queue_tracker.h"
 #include "protocol/queue_keys.h"
+#include "operations.h"
 #include "scan_page.h"
 #include "monitoring/statistics/stats.h"
 #include "storage/commit/intents.h"
@@ -215,7 +217,7 @@ s_list_owners (op_context_t *call, buf_t *records)
 
 //  Removes the records in the open log entry. Their owners then see a lapse, and put their entries back.
 static void
-s_forget_owners (op_context_t *call, const buf_t *records)
+s_forget_owners (op_context_t *call, const buf_t *records, uint64_t version)
 {
     partition_t *part = call->partition;
     for (size_t at = 0; at < records->size; at += sizeof (const lock_t *)) {
@@ -230,9 +232,17 @@ s_forget_owners (op_context_t *call, const buf_t *records)
         if (log)
             log_entry_lock (log, &change);
         //  If there is no memory to preserve the record for a running snapshot, it stays on all replicas.
-        if (!replica_lock_change (call->storage, part, &change, part->sequence + 1, call->moment.now) && log)
+        if (!replica_lock_change (call->storage, part, &change, version, call->moment.now) && log)
             log->size = before;
     }
+}
+
+void
+call_forget_owners (op_context_t *call, const flushed_owners_t *owners)
+{
+    size_t room = owners->room + LOG_ENTRY_SESSION_HEAD + call->result_room;
+    if (owners->room && (!call->open || oplog_extend (&call->partition->log, room)))
+        s_forget_owners (call, &owners->records, call->group_version);
 }
 
 //  Adds the companion to the open log entry of a DESTROY, which has room for it.
@@ -244,68 +254,91 @@ s_destroy_nodes (op_context_t *call, const store_t *nodes)
     if (call->open)
         log_entry_change (oplog_bytes (&part->log), change.kind, change.map, change.key, change.value,
                           change.value, 0);
-    replica_record_change (call->storage, part, &change, part->sequence + 1, call->moment.now);
-    map_drop_store (nodes->map, nodes->partition);
+    write_set_record_change (call->storage, part, &change, call_next_version (call), call->moment.now);
+    write_set_drop_store (call->storage, nodes->map, nodes->partition);
 }
 
 //  Opens the log entry of a DESTROY, and removes what goes with the map. Returns false after replying.
 static bool
-s_begin_destroy (op_context_t *call, bytes_t keys, const store_t *nodes)
+s_begin_destroy (op_context_t *call, bytes_t keys, const store_t *nodes, flushed_owners_t *owners)
 {
-    buf_t owners = BUF_INIT;
-    size_t room = s_list_owners (call, &owners);
+    size_t room = s_list_owners (call, &owners->records);
+    owners->room += room;
     room += nodes ? LOG_ENTRY_CHANGE_HEAD + map_name (nodes->map).size : 0;
-    bool is_open = (!owners.failed || call_refuse_no_memory (call))
-                   && call_open (call, CHANGE_DESTROY, keys, bytes_of (NULL, 0), 0)
-                   && call_extend (call, room);
-    if (is_open && nodes)
+    if (owners->records.failed || !write_set_reserve_drops (call->storage, 2))
+        return call_refuse_no_memory (call);
+    if (!call_open (call, CHANGE_DESTROY, keys, bytes_of (NULL, 0), 0) || !call_extend (call, room))
+        return false;
+    if (nodes)
         s_destroy_nodes (call, nodes);
-    if (is_open)
-        s_forget_owners (call, &owners);
-    buf_clear (&owners);
-    return is_open;
+    if (!call->grouped)
+        s_forget_owners (call, &owners->records, call_next_version (call));
+    return true;
 }
 
 //  DESTROY detaches the store as a whole, atomically for the partition. False: no memory for the log entry,
 //  and replied.
 static bool
-s_destroy_partition (op_context_t *call, uint32_t local, uint64_t *removed)
+s_destroy_partition (op_context_t *call, flushed_owners_t *owners, uint64_t *removed)
 {
+    storage_t *storage = call->storage;
+    partition_t *part = call->partition;
+    uint32_t local = (uint32_t) (part - storage->partitions);
     store_t *store = call->map ? map_store (call->map, local) : NULL;
-    partition_t *part = &call->storage->partitions[local];
-    if ((call->options.given & OPT_locks) && !s_free_locks (call, part))
-        return false;
     load_ticket_revoke_map (call);
-    store_t *nodes = companion_store (call->storage, part, call->request->map);
+    store_t *nodes = companion_store (storage, part, call->request->map);
     if (!store && !(nodes && store_entries (nodes)))
         return true;
     if (!store && !s_make_store (call, &store))
         return false;
     buf_t keys = BUF_INIT;
-    if (replica_history (call->storage, part, call->request->map))
-        replica_list_keys (call->storage, store, &keys);
-    if (!s_begin_destroy (call, buf_bytes (&keys), nodes)) {
+    if (replica_history (storage, part, call->request->map))
+        replica_list_keys (storage, store, &keys);
+    if (call->grouped && !call_can_log_result (call, keys.size + storage->config.value_max))
+        buf_clear (&keys); // The other records need the room
+    if (!s_begin_destroy (call, buf_bytes (&keys), nodes, owners)) {
         buf_clear (&keys);
         return false;
     }
     *removed += store_entries (store);
-    if (call->storage->archive)
-        archive_give_up (call->storage, local);
-    part->removed = ++part->sequence;
+    if (storage->archive)
+        archive_give_up (storage, local);
+    part->removed = part->sequence = call_next_version (call);
+    if (call->grouped)
+        call->group_version = part->sequence;
     read_guard_remove (part->shared, part->removed);
     if (call->watched || part->tail)
         call_record_change (call, buf_bytes (&keys), 0);
     buf_clear (&keys);
-    if (call->storage->feeding && !primary_logs_writes (&part->primary))
-        replica_feed (call->storage, part,
-                      (change_feed_change_t) { .kind = CHANGE_FEED_DESTROY,
-                                               .version = part->sequence,
-                                               .map = map_name (call->map) });
-    map_drop_store (call->map, local);
-    parking_signal_map (call->storage, part, call->request->map);
-    if (call->map == call->storage->intents)
-        intents_publish (call->storage, part);
+    if (storage->feeding && !primary_logs_writes (&part->primary))
+        write_set_feed (storage, part,
+                        &(change_feed_change_t) { .kind = CHANGE_FEED_DESTROY,
+                                                  .version = part->sequence,
+                                                  .map = map_name (call->map) });
+    write_set_drop_store (storage, call->map, local);
+    parking_signal_map (storage, part, call->request->map);
+    if (call->map == storage->intents)
+        intents_publish (storage, part);
     return true;
+}
+
+void
+call_destroy_in_group (op_context_t *call, flushed_owners_t *owners)
+{
+    uint64_t removed = 0;
+    call->type = COLLECTION_NONE;
+    if (s_destroy_partition (call, owners, &removed))
+        call_answer (call, ZGRID_OK, value_int ((int64_t) removed), 0);
+}
+
+static bool
+s_destroy_alone (op_context_t *call, uint64_t *removed)
+{
+    flushed_owners_t owners = { 0 };
+    bool is_done = (!(call->options.given & OPT_locks) || s_free_locks (call, call->partition))
+                   && s_destroy_partition (call, &owners, removed);
+    buf_clear (&owners.records);
+    return is_done;
 }
 
 //  Executes one partition's part. The replies of SCAN and SIZE wait until everything they saw is committed.
@@ -314,7 +347,7 @@ s_one_partition (op_context_t *call, uint32_t local, uint64_t *sum)
 {
     call->partition = &call->storage->partitions[local];
     if (call->request->op == OP_DESTROY)
-        return s_destroy_partition (call, local, sum);
+        return s_destroy_alone (call, sum);
     store_t *store = call->map ? map_store (call->map, local) : NULL;
     if (store)
         *sum += call->options.given & OPT_withttl ? store->expiring : store_entries (store);

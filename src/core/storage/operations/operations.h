@@ -27,6 +27,20 @@ exec_check_place (op_context_t *call, const request_t *request);
 void
 exec_operation (op_context_t *call, op_fn *const handlers[OP_LIMIT]);
 
+//  The owners of the kept entries that a DESTROY has removed. Initialize with zeros.
+typedef struct {
+    buf_t records; // const lock_t *
+    size_t room;   // What their removal needs in the log
+} flushed_owners_t;
+
+//  op_scan.c: executes and answers a DESTROY within a write set. The lock table cannot be rolled back, so it
+//  only adds to `owners`.
+void
+call_destroy_in_group (op_context_t *call, flushed_owners_t *owners);
+//  Removes those owners once the set has been published, while its log entry is still open.
+void
+call_forget_owners (op_context_t *call, const flushed_owners_t *owners);
+
 //  op_sequence.c: logs a change of a write set that concerns no entry. Returns false after replying.
 bool
 call_log_change (op_context_t *call, const change_t *change);
