@@ -349,6 +349,15 @@ def follows_queues_behind_other_types(server):
         server.expect("default", queue + b"renamed", *expected)
 
 
+def renames_queues_over_other_types(server):
+    for number, (route, before) in enumerate(itertools.product(ROUTES, (b"SET %s text", b"SADD %s member"))):
+        queue, taken = b"mover%d" % number, b"occupied%d" % number
+        server.fill("default", queue, ["third"])
+        server.redis(before % taken, *route(b"RENAME %s %s" % (queue, taken)))
+        server.expect("default", queue, [], 0, 0)
+        server.expect("default", taken, ["first", "second", "third"], 0, 1)
+
+
 def scenario():
     with Disk(sync="no") as disk:
         disk.node.start("--data-dir", disk.data).ready()
@@ -358,7 +367,7 @@ def scenario():
             for test in (dumps_all_jobs, copies_leases_of_all_kinds, copies_busy_queues, loads_only_whole_resp_entries,
                          fails_after_evictions, names_what_it_omits, reads_without_using, follows_redis_commands,
                          overwrites_jobs_only_if_asked, follows_long_scripts, follows_refilled_queues,
-                         follows_queues_behind_other_types):
+                         follows_queues_behind_other_types, renames_queues_over_other_types):
                 test(server)
 
 

@@ -43,8 +43,9 @@ exec_check_jobs (op_context_t *call, const exec_item_t *records, uint32_t count)
     for (uint32_t at = 0; is_valid && at < count; at++) {
         request_t record = records[at].request;
         const char *why;
+        //  A push with a cause is a step of RENAME or COPY, whose earlier records replace the present value.
         bool is_push = record.op == OP_UPDATE && options_decode (record.options, &call->options, &why)
-                       && call->options.given & OPT_queue;
+                       && (call->options.given & (OPT_queue | OPT_cause)) == OPT_queue;
         if (!is_push && record.op != OP_ACK)
             continue;
         record.id = asked->id; // A refusal answers the whole transaction
