@@ -227,7 +227,10 @@ s_execute_key (op_context_t *call, s_item_t *item)
         return;
     ++*(op_info (item->request.op)->writes ? &call->partition->writes : &call->partition->reads);
     if (op_has_trait (item->request.op, TRAIT_LOCK) || item->request.op == OP_HELD) {
-        lock_operation (call, s_handlers[item->request.op]);
+        //  The token of a HELD may be that of a kept entry, which a transaction can replace.
+        if (item->request.op != OP_HELD
+            || gate_obey (call, gate_admit (call, &(gate_access_t) { .exempt = KEY_EXPIRED })))
+            lock_operation (call, s_handlers[item->request.op]);
         return;
     }
     if (op_has_trait (item->request.op, TRAIT_RECORDS)) {

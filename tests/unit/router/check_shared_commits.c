@@ -150,6 +150,7 @@ TEST_LOOP (an_acknowledged_write_dismisses_the_owner_at_once, 0, 2)
     ck_assert_uint_eq (s_one->statuses[1], ZGRID_OK);
     ck_assert_uint_eq (rig_do (&s_rig, OP_RENEW, "c", token, "").status,
                        replaces ? ZGRID_TRYAGAIN : ZGRID_OK);
+    ck_assert_uint_eq (rig_do (&s_rig, OP_HELD, "c", token, "").status, replaces ? ZGRID_TRYAGAIN : ZGRID_OK);
     s_clear ();
     s_add (OP_HELD, "c", token, "");
     s_add (OP_PUT, "fenced", "1", "");
@@ -160,6 +161,21 @@ TEST_LOOP (an_acknowledged_write_dismisses_the_owner_at_once, 0, 2)
     ck_assert_uint_eq (s_two->statuses[2], replaces ? ZGRID_FENCED : ZGRID_OK);
     ck_assert_uint_eq (rig_do (&s_rig, OP_RENEW, "c", token, "").status,
                        replaces ? ZGRID_REPLACED : ZGRID_OK);
+}
+
+//  The transaction locks the dead letters, but not their queue.
+TEST (counting_jobs_waits_for_acknowledged_dead_letters)
+{
+    s_add (OP_PUT, "a", "1", "");
+    s_command ("RPUSH {c}.dead job", "queue");
+    s_submit (s_one, 1);
+    s_run (1);
+    s_one->stalled = true;
+    ck_assert_uint_eq (s_one->statuses[1], ZGRID_OK);
+    ck_assert_uint_eq (rig_do (&s_rig, OP_JOBS, "c", NULL, "").status, ZGRID_TRYAGAIN);
+    s_one->stalled = false;
+    s_pass (500);
+    ck_assert_uint_eq (rig_do (&s_rig, OP_JOBS, "c", NULL, "").status, ZGRID_OK);
 }
 
 TEST (a_prepared_fence_delays_only_the_next_holder)

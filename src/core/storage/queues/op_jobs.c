@@ -3,6 +3,7 @@
 #include "storage/writes/collection_call.h"
 #include "data/collections/job_list.h"
 #include "storage/companions/companions.h"
+#include "storage/gate/gate.h"
 #include "dead_letter.h"
 #include "hidden_jobs.h"
 #include "job_schedule.h"
@@ -64,6 +65,23 @@ s_related_length (op_context_t *call, const request_t *queue, const char *suffix
     return s_length (call);
 }
 
+//  Unlike the schedule, the dead letters do not share the lock of their queue. Returns false after replying
+//  or parking.
+static bool
+s_admit_dead_letters (op_context_t *call)
+{
+    const request_t *queue = call->request;
+    request_t dead = *queue;
+    buf_t *key = &call->storage->queues->related_key;
+    if (!queue_key_with (queue->key, QUEUE_DEAD, key) || key->failed)
+        return true;
+    dead.key = buf_bytes (key);
+    if (!gate_turn_to (call, &dead))
+        return false;
+    call_turn_to (call, queue);
+    return true;
+}
+
 static uint64_t
 s_count_due (op_context_t *call)
 {
@@ -106,6 +124,8 @@ op_jobs (op_context_t *call)
 {
     const request_t *queue = call->request;
     request_t related = *queue;
+    if (!s_admit_dead_letters (call))
+        return;
     const entry_t *entry = call->place.entry;
     if (!call_has_collections (call)
         || !(call_may_hold_jobs (call) || s_is_sorted_set (entry)
