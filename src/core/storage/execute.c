@@ -555,14 +555,16 @@ storage_batch (storage_t *self, request_batch_t *batch, buf_t *out, size_t reply
     for (;;) {
         if (out->size >= reply_max && !s_is_at_end (batch))
             return true;
-        if (batch->records >= self->config.batch_max && !s_is_at_end (batch)) {
+        //  The WITH that a router puts before forwarded requests must not take the place of one of them.
+        uint64_t records_max = self->config.batch_max + (batch->vote || batch->split);
+        if (batch->records >= records_max && !s_is_at_end (batch)) {
             storage_refuse (self, batch, out, ZGRID_BUSY, "more records than limits.batch_records");
             return false;
         }
         unsigned count = 0;
         wire_step_t step = WIRE_RECORD;
         const uint8_t *starts[S_GROUP];
-        while (count < S_GROUP && (batch->records + count < self->config.batch_max || s_is_at_end (batch))) {
+        while (count < S_GROUP && (batch->records + count < records_max || s_is_at_end (batch))) {
             starts[count] = batch->reader.at;
             step = s_next (batch, &items[count].request);
             if (step != WIRE_RECORD)
