@@ -298,7 +298,8 @@ s_print_collections (dump_t *self)
     copy_batch_t leased = { .count = 0 };
     const copy_read_options_t options = { .keys_only = s_options.format == FORMAT_CSV,
                                           .accepts_changed = true,
-                                          .leased = self->exports_leases ? &leased : nullptr };
+                                          .leased = self->exports_leases ? &leased : nullptr,
+                                          .leaves_queues = true };
     bool good = collections_read (self->tool->client, self->tool->map, &self->collections, options,
                                   s_print_or_defer, self, &error);
     for (uint32_t at = 0; good && at < leased.count; at++) {

@@ -40,18 +40,18 @@ s_scan (dump_queues_t *self, const char *type, copy_batch_t *names, copy_error_t
 }
 
 static bool
-s_read_all (const dump_queues_t *self, const queue_reader_t *reader)
+s_read_all (dump_queues_t *self, const queue_reader_t *reader)
 {
+    copy_batch_t others = { .count = 0 };
     bool good = true;
-    for (uint32_t at = 0; good && at < self->names.count; at++)
-        good = queue_reader_read (reader, copy_batch_get (&self->names, at).key);
     for (uint32_t at = 0; good && at < self->leased.count; at++) {
-        bytes_t key = copy_batch_get (&self->leased, at).key;
-        bool is_queue;
-        if (!self->names.count || copy_batch_find (&self->names, key) == KEY_INDEX_NONE)
-            good = queue_reader_examine (reader, key, &is_queue)
-                   && (!is_queue || queue_reader_read (reader, key));
+        const copy_entry_t entry = copy_batch_get (&self->leased, at);
+        if (!self->names.count || copy_batch_find (&self->names, entry.key) == KEY_INDEX_NONE)
+            good = copy_batch_add (&others, &entry) || copy_out_of_memory (reader->error);
     }
+    good = good && queue_reader_examine (reader, &others, &self->names)
+           && queue_reader_read (reader, &self->names);
+    copy_batch_clear (&others);
     return good;
 }
 

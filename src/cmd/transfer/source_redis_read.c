@@ -288,8 +288,7 @@ s_read_others (s_reader_t *self)
         randombytes_buf (&secret, sizeof secret);
     const queue_reader_t reader = { &connection, &secret, SCHEDULE_IGNORED, options.element_max, sink->entry,
                                     sink->arg,   error };
-    for (uint32_t at = 0; good && at < leased.count; at++)
-        good = queue_reader_read (&reader, copy_batch_get (&leased, at).key);
+    good = good && queue_reader_read (&reader, &leased);
     copy_batch_clear (&leased);
     copy_batch_reset (&self->others);
     return good;
@@ -510,7 +509,7 @@ source_redis_find_displaced (source_t *source, const source_keyspace_t *keyspace
 {
     hash_secret_t secret;
     randombytes_buf (&secret, sizeof secret);
-    bool good = true, is_queue;
+    bool good = true;
     for (uint32_t node = 0; good && node < source->node_count; node++) {
         s_reader_t self = s_reader (source, node, keyspace, sink);
         const copy_connection_t connection = s_connection (&self);
@@ -520,9 +519,8 @@ source_redis_find_displaced (source_t *source, const source_keyspace_t *keyspace
         good = !self.node->primary || source_redis_select (self.node, self.database);
         while (good && self.node->primary && !page.last) {
             good = source_redis_scan_leases (source, self.node, &page)
-                   && (copy_batch_deduplicate (&page.keys, &secret) || copy_out_of_memory (reader.error));
-            for (uint32_t at = 0; good && at < page.keys.count; at++)
-                good = queue_reader_examine (&reader, copy_batch_get (&page.keys, at).key, &is_queue);
+                   && (copy_batch_deduplicate (&page.keys, &secret) || copy_out_of_memory (reader.error))
+                   && queue_reader_examine (&reader, &page.keys, nullptr);
         }
         copy_batch_clear (&page.keys);
         s_reader_clear (&self);

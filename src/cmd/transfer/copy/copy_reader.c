@@ -218,9 +218,10 @@ s_receive_jobs (s_reader_t *self, const copy_entry_t *page, int *status)
     if (reply.status != ZGRID_OK)
         return true;
     bool has_leases = tree_number (reply.value, "leased");
+    bool is_left = has_leases || (page->is_queue && self->options->leaves_queues);
     if (*status == ZGRID_NOTFOUND
             ? has_leases || tree_number (reply.value, "ready") || tree_number (reply.value, "delayed")
-            : *status == ZGRID_OK && !page->continued && (has_leases || reply.version != page->version))
+            : *status == ZGRID_OK && !page->continued && (is_left || reply.version != page->version))
         *status = S_LEASED;
     return true;
 }

@@ -23,6 +23,7 @@ typedef struct {
     copy_batch_t *deferred; // If set, it receives the keys of large collections, which are not read
     //  If set, it receives the keys that may have leased elements, which are left for queue_reader.h.
     copy_batch_t *leased;
+    bool leaves_queues; // It also receives the native queues without leases
 } copy_read_options_t;
 
 //  Reads the keys. Those that hold strings are reported as missing.

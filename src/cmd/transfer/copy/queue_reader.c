@@ -4,7 +4,9 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 
+#include "base/mem.h"
 #include "monitoring/http/tree.h"
 #include "protocol/queue_keys.h"
 #include "protocol/wire.h"
@@ -13,15 +15,30 @@ static constexpr uint32_t S_PAGE_ELEMENTS = 10000;
 static constexpr size_t S_PAGE_BYTES = 1 << 20;
 static constexpr uint64_t S_FIRST_RANGE = 128;
 static constexpr unsigned S_ATTEMPTS = 3;
+static constexpr uint32_t S_BATCH_KEYS = 256;
+//  A storage actor keeps 64 versions, and a queue needs two, so a batch of this size cannot lose its own.
+static constexpr uint32_t S_SMALL_BATCH_KEYS = 16;
+static constexpr size_t S_BATCH_BYTES = 4 << 20;
 //  In place of a status
 static constexpr int S_STOPPED = -1; // `visit` or the connection has returned false
 static constexpr int S_OMITTED = -2; // The server could not list all leased elements
+static constexpr int S_PENDING = -3; // The next reply has not been fetched yet
 
 static const char s_displaced[] =
     "it has leased or delayed jobs, but the key now holds another type; use `zgrid backup`";
+static const char *const s_jobs[] = { "JOBS", nullptr };
+
+//  The replies that have been fetched for one key of a batch, in the order in which the reader needs them.
+typedef struct {
+    buf_t replies;       // Each is a copy_reply_t, followed by the bytes of its value
+    const char *awaited; // The command whose reply is on its way
+    bool is_complete, is_postponed;
+} s_fetch_t;
 
 typedef struct {
     const queue_reader_t *config;
+    bytes_t fetched;   // The replies that it uses before it sends any request
+    s_fetch_t *fetch;  // If set, it stops after sending a request, instead of waiting for the reply
     copy_entry_t page; // The next one. It is held back until it is known whether more follow
     buf_t elements;
     uint32_t count;
@@ -41,11 +58,9 @@ queue_reader_name (bytes_t key)
     return is_schedule ? queue : key;
 }
 
-static int
-s_call (const queue_reader_t *self, bytes_t key, const uint64_t *version, const char *const *texts,
-        copy_reply_t *reply)
+static void
+s_send (const copy_connection_t *connection, bytes_t key, const uint64_t *version, const char *const *texts)
 {
-    const copy_connection_t *connection = self->connection;
     bytes_t words[4];
     uint32_t count = 0;
     for (; texts[count]; count++)
@@ -53,13 +68,32 @@ s_call (const queue_reader_t *self, bytes_t key, const uint64_t *version, const 
     connection->pin (connection->arg, version);
     connection->send (connection->arg, key, words, count);
     connection->pin (connection->arg, nullptr);
-    return connection->receive (connection->arg, *texts, reply) ? reply->status : S_STOPPED;
 }
 
 static int
-s_call_jobs (const queue_reader_t *self, bytes_t key, copy_reply_t *reply)
+s_receive (const copy_connection_t *connection, const char *command, copy_reply_t *reply)
 {
-    return s_call (self, key, &(uint64_t) { 0 }, (const char *[]) { "JOBS", nullptr }, reply);
+    return connection->receive (connection->arg, command, reply) ? reply->status : S_STOPPED;
+}
+
+static int
+s_call (s_reader_t *self, bytes_t key, const uint64_t *version, const char *const *texts, copy_reply_t *reply)
+{
+    if (self->fetched.size) {
+        memcpy (reply, self->fetched.data, sizeof *reply);
+        reply->value.data = self->fetched.data + sizeof *reply;
+        self->fetched = bytes_after (self->fetched, sizeof *reply + reply->value.size);
+        return reply->status;
+    }
+    if (!self->fetch) {
+        s_send (self->config->connection, key, version, texts);
+        return s_receive (self->config->connection, *texts, reply);
+    }
+    if (!self->fetch->is_postponed) {
+        s_send (self->config->connection, key, version, texts);
+        self->fetch->awaited = *texts;
+    }
+    return S_PENDING;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -157,7 +191,7 @@ s_add_ready (s_reader_t *self, bytes_t key, uint64_t version, bool strips)
                                 nullptr };
         copy_reply_t reply;
         uint32_t count = 0;
-        int status = s_call (self->config, key, &version, words, &reply);
+        int status = s_call (self, key, &version, words, &reply);
         if (status == ZGRID_TOOBIG && size > 1) {
             size /= 2;
             continue;
@@ -189,7 +223,7 @@ static int
 s_read_ttl (s_reader_t *self, bytes_t key)
 {
     copy_reply_t reply;
-    int status = s_call (self->config, key, nullptr, (const char *[]) { "PTTL", nullptr }, &reply);
+    int status = s_call (self, key, nullptr, (const char *[]) { "PTTL", nullptr }, &reply);
     self->page.expires_at = status == ZGRID_OK ? copy_expiry (reply.integer, reply.sent_at) : 0;
     return status == ZGRID_NOTFOUND ? ZGRID_OK : status;
 }
@@ -228,7 +262,7 @@ s_take_snapshot (s_reader_t *self, bytes_t key, s_snapshot_t *snapshot)
     s_begin (self, (copy_entry_t) { .key = key, .type = COPY_LIST, .is_queue = true });
     copy_batch_reset (&self->leased);
     buf_reset (&self->is_ready);
-    int status = s_call_jobs (self->config, key, &reply);
+    int status = s_call (self, key, &(uint64_t) { 0 }, s_jobs, &reply);
     if (status != ZGRID_OK)
         return status;
     bytes_t tree = reply.value;
@@ -313,25 +347,147 @@ s_conclude (const queue_reader_t *self, bytes_t key, int status)
                    : status == ZGRID_OK;
 }
 
-bool
-queue_reader_read (const queue_reader_t *self, bytes_t key)
+static int
+s_run (s_reader_t reader, bytes_t key)
 {
-    s_reader_t reader = { .config = self };
-    int status = ZGRID_CURSOR_EXPIRED;
-    for (unsigned attempt = 0; status == ZGRID_CURSOR_EXPIRED && attempt < S_ATTEMPTS; attempt++)
-        status = s_try (&reader, key);
+    int status = s_try (&reader, key);
     buf_clear (&reader.elements);
     copy_batch_clear (&reader.leased);
     buf_clear (&reader.is_ready);
     buf_clear (&reader.schedule);
+    return status;
+}
+
+static bool
+s_read_alone (const queue_reader_t *self, bytes_t key)
+{
+    int status = ZGRID_CURSOR_EXPIRED;
+    for (unsigned attempt = 0; status == ZGRID_CURSOR_EXPIRED && attempt < S_ATTEMPTS; attempt++)
+        status = s_run ((s_reader_t) { .config = self }, key);
+    return s_conclude (self, key, status);
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  Batches. Each request depends on the replies before it. To find a key's next request, the reader does a
+//  dry run on the replies so far. The requests of all keys then share one round trip.
+
+static bool
+s_ignore_page (void *, const copy_entry_t *, const char *)
+{
+    return true;
+}
+
+//  A key is postponed if it has lost its version, or needs more than its share of the batch's memory.
+static void
+s_request_next (const queue_reader_t *self, bytes_t key, s_fetch_t *fetch, size_t share)
+{
+    queue_reader_t dry_run = *self;
+    dry_run.visit = s_ignore_page;
+    fetch->is_postponed = fetch->replies.size > share;
+    int status = s_run ((s_reader_t) { &dry_run, buf_bytes (&fetch->replies), .fetch = fetch }, key);
+    fetch->is_complete = status != S_PENDING && status != ZGRID_CURSOR_EXPIRED;
+}
+
+static bool
+s_store_reply (const queue_reader_t *self, s_fetch_t *fetch)
+{
+    copy_reply_t reply;
+    if (s_receive (self->connection, fetch->awaited, &reply) == S_STOPPED)
+        return false;
+    buf_add (&fetch->replies, &reply, sizeof reply);
+    if (reply.value.size)
+        buf_add (&fetch->replies, reply.value.data, reply.value.size);
+    return !fetch->replies.failed || copy_out_of_memory (self->error);
+}
+
+static bool
+s_fetch (const queue_reader_t *self, const copy_batch_t *keys, uint32_t first, s_fetch_t *fetches,
+         uint32_t count)
+{
+    size_t share = S_BATCH_BYTES / MAX (count, S_SMALL_BATCH_KEYS);
+    for (bool is_first = true, has_more = true; has_more; is_first = false) {
+        for (uint32_t at = 0; at < count; at++)
+            if (is_first || fetches[at].awaited) {
+                fetches[at].awaited = nullptr;
+                s_request_next (self, copy_batch_get (keys, first + at).key, &fetches[at], share);
+            }
+        has_more = false;
+        for (uint32_t at = 0; at < count; at++) {
+            has_more |= fetches[at].awaited != nullptr;
+            if (fetches[at].awaited && !s_store_reply (self, &fetches[at]))
+                return false;
+        }
+    }
+    return true;
+}
+
+//  Adds the keys that it could not read to `postponed`.
+static bool
+s_read_batch (const queue_reader_t *self, const copy_batch_t *keys, uint32_t first, uint32_t count,
+              copy_batch_t *postponed)
+{
+    s_fetch_t *fetches = mem_alloc_zero (count, sizeof *fetches);
+    if (!fetches)
+        return copy_out_of_memory (self->error);
+    bool good = count == 1 || s_fetch (self, keys, first, fetches, count);
+    for (uint32_t at = 0; at < count; at++) {
+        bytes_t key = copy_batch_get (keys, first + at).key;
+        const s_reader_t reader = { self, .fetched = buf_bytes (&fetches[at].replies) };
+        if (good && fetches[at].is_complete)
+            good = s_conclude (self, key, s_run (reader, key));
+        else if (good)
+            good = copy_batch_add (postponed, &(copy_entry_t) { .key = key })
+                   || copy_out_of_memory (self->error);
+        buf_clear (&fetches[at].replies);
+    }
+    mem_free (fetches);
+    return good;
+}
+
+static bool
+s_read_batches (const queue_reader_t *self, const copy_batch_t *keys, uint32_t size, copy_batch_t *postponed)
+{
+    for (uint32_t first = 0; first < keys->count; first += size)
+        if (!s_read_batch (self, keys, first, MIN (keys->count - first, size), postponed))
+            return false;
+    return true;
+}
+
+bool
+queue_reader_read (const queue_reader_t *self, const copy_batch_t *keys)
+{
+    copy_batch_t postponed = { .count = 0 }, alone = { .count = 0 };
+    bool good = s_read_batches (self, keys, S_BATCH_KEYS,
+                                keys->count > S_SMALL_BATCH_KEYS ? &postponed : &alone)
+                && s_read_batches (self, &postponed, S_SMALL_BATCH_KEYS, &alone);
+    for (uint32_t at = 0; good && at < alone.count; at++)
+        good = s_read_alone (self, copy_batch_get (&alone, at).key);
+    copy_batch_clear (&postponed);
+    copy_batch_clear (&alone);
+    return good;
+}
+
+static bool
+s_receive_kind (const queue_reader_t *self, bytes_t key, copy_batch_t *queues)
+{
+    copy_reply_t reply;
+    int status = s_receive (self->connection, *s_jobs, &reply);
+    if (queues && status == ZGRID_OK && tree_number (reply.value, "queue")
+        && !copy_batch_add (queues, &(copy_entry_t) { .key = key }))
+        status = ZGRID_NOMEM;
     return s_conclude (self, key, status);
 }
 
 bool
-queue_reader_examine (const queue_reader_t *self, bytes_t key, bool *is_queue)
+queue_reader_examine (const queue_reader_t *self, const copy_batch_t *keys, copy_batch_t *queues)
 {
-    copy_reply_t reply;
-    int status = s_call_jobs (self, key, &reply);
-    *is_queue = status == ZGRID_OK && tree_number (reply.value, "queue");
-    return s_conclude (self, key, status);
+    for (uint32_t first = 0; first < keys->count; first += S_BATCH_KEYS) {
+        uint32_t end = MIN (keys->count, first + S_BATCH_KEYS);
+        for (uint32_t at = first; at < end; at++)
+            s_send (self->connection, copy_batch_get (keys, at).key, &(uint64_t) { 0 }, s_jobs);
+        for (uint32_t at = first; at < end; at++)
+            if (!s_receive_kind (self, copy_batch_get (keys, at).key, queues))
+                return false;
+    }
+    return true;
 }

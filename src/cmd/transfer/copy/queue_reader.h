@@ -27,13 +27,14 @@ typedef struct {
 bytes_t
 queue_reader_name (bytes_t key);
 
-//  Passes a key to `visit`, as copy_read_collections does. Returns false after an error, or if `visit` has.
+//  Passes the keys to `visit`, as copy_read_collections does, but in any order. Up to 256 small keys share
+//  their round trips. Returns false after an error, or if `visit` has.
 [[nodiscard]] bool
-queue_reader_read (const queue_reader_t *self, bytes_t key);
+queue_reader_read (const queue_reader_t *self, const copy_batch_t *keys);
 
-//  For a key that has leases. Reports it as unsupported if it now holds another type, and otherwise sets
-//  *is_queue for a native queue.
+//  For keys that have leases. Reports those that now hold another type as unsupported, and adds the native
+//  queues to `queues`, which may be NULL.
 [[nodiscard]] bool
-queue_reader_examine (const queue_reader_t *self, bytes_t key, bool *is_queue);
+queue_reader_examine (const queue_reader_t *self, const copy_batch_t *keys, copy_batch_t *queues);
 
 #endif
