@@ -62,7 +62,8 @@ def check_key_location(scratch: str) -> None:
         check(key.stat().st_mode & 0o777 == 0o600, "others can read the authority's key")
 
     work = Workspace(scratch)
-    check("self-signed" in work.zgrid("keys new .").stderr, "no warning for a key directory that contains the home directory")
+    work.rejects("keys new .", "must not be copied to the members")  # This key directory contains the home directory
+    work.zgrid("keys tls . --members a.example")
     work.rejects("keys ca .", "must not be copied to the members")
     check(not list(work.path.rglob(AUTHORITY_KEYS)), "the authority's key is in the key directory")
 

@@ -65,8 +65,8 @@ keys_authority_create (buf_t *why, const char *directory, const char *admin_key,
         return secret_file_create (path, buf_bytes (&authority->key), why);
     return text_fail (why,
                       "cannot store the private key of the certificate authority, because it must not "
-                      "be copied to the members; move the admin's key file out of %s and " KEYS_CONFIG_DIR
-                      ", and pass it to zgrid keys ca with --key",
+                      "be copied to the members; it is stored beside the admin's key file, so pass --key "
+                      "with a file outside %s and " KEYS_CONFIG_DIR,
                       directory);
 }
 

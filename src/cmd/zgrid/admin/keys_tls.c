@@ -92,18 +92,13 @@ keys_tls_create (const tool_t *tool, buf_t *why, keys_tls_t *self)
     //  An existing certificate may come from the operator's own authority.
     if (!certificate_is_possible () || access (current.path, F_OK) == 0)
         return true;
-    buf_t reason = BUF_INIT;
-    if (!keys_authority_create (&reason, self->directory, self->admin_key, &current.authority,
-                                self->authority_key)) {
-        tool_warn (tool, "%s will be self-signed: %.*s", current.path, (int) reason.size,
-                   (const char *) reason.data);
-        authority_clear (&current.authority);
-        self->authority_key[0] = 0;
-    }
-    bool good = s_write_certificate (tool, why, self, &current);
-    if (!good && *self->authority_key)
+    bool created = keys_authority_create (why, self->directory, self->admin_key, &current.authority,
+                                          self->authority_key);
+    bool good = created && s_write_certificate (tool, why, self, &current);
+    if (created && !good)
         unlink (self->authority_key);
-    buf_clear (&reason);
+    if (!good)
+        self->authority_key[0] = 0;
     s_clear_current (&current);
     return good;
 }
