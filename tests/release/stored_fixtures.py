@@ -295,7 +295,10 @@ def open_mirror(fixture: Fixture, has_source: bool = False) -> None:
             target.zgrid("upgrade", "finish")
             source.zgrid("mirror", target.endpoints.replace("tcp", "zgrid"), "--finish")
         else:
-            target.zgrid("promote")
+            target.zgrid("promote", code=1)  # The old tool has copied each part of a transaction separately
+            target.zgrid("upgrade", "finish")
+            target.zgrid("promote", code=1)
+            target.zgrid("promote", "--accept-data-loss", code=6)
         with target.store() as store:
             for key, values in fixture.jobs.items():
                 found = [job.decode() for job in store.ask("QUERY", key.encode(), ["LRANGE", "0", "-1"], "work").value]

@@ -24,6 +24,7 @@
 #define REPLY_WAIT_MS 5000
 #define LOCK_MS 30000
 #define MARK_ATTEMPTS 100 // A running mirror keeps changing the cursors
+#define UNGUARDED "it was copied before the target's upgrade was finished, or by an older tool"
 
 static constexpr unsigned LIST_ATTEMPTS = 50;
 
@@ -345,6 +346,50 @@ s_check_limits (s_takeover_t *self, const char *const *maps, size_t count)
     return good;
 }
 
+//  Only a map that has been read-only since its copy began is known to have whole transactions. The cursor is
+//  read first, because a mirror makes a map read-only before it copies anything.
+static bool
+s_check_guard (s_takeover_t *self, const char *map)
+{
+    copy_target_t *target = self->target;
+    zgrid_entry_t saved;
+    int status = zgrid_client_get (target->client, MIRROR_STATE_MAP, zgrid_str (map), nullptr, &saved);
+    if (status != ZGRID_OK)
+        return status == ZGRID_NOTFOUND || mirror_state_check (target, status);
+    //  A new map is still empty, and s_add_mark reports a copy that is not complete.
+    if (mirror_is_finished_mark (saved.value)
+        || !s_is_past_snapshot (bytes_of (saved.value.data, saved.value.size)))
+        return true;
+    json_auto_t *hello = mirror_state_hello (target);
+    if (!hello || mirror_state_lists (hello, "mirrored", map) || mirror_state_has_taken_over (target, map))
+        return hello;
+    //  HELLO also omits the maps that this user may not write. This request can change nothing.
+    zgrid_options_t options = ZGRID_OPTIONS_INIT;
+    options.if_version = &(uint64_t) { 0 };
+    if (zgrid_client_del (target->client, map, zgrid_str ("-"), &options, nullptr) == ZGRID_DENIED)
+        return target_fail (target, ZGRID_DENIED, map, zgrid_client_error (target->client));
+    if (self->demand == MIRROR_WHOLE)
+        return copy_fail (target->error, ZGRID_MISMATCH,
+                          "nothing has taken over, because map %s may have parts of transactions: " UNGUARDED
+                          "; run `zgrid upgrade finish` in the target and restart the mirror, or use the map "
+                          "as it is with `zgrid promote --accept-data-loss`",
+                          map);
+    tool_warn (self->tool, "map %s may have parts of transactions, because " UNGUARDED, map);
+    self->lacks_data = true;
+    return true;
+}
+
+//  `--finish` has already waited for every map to be read-only.
+static bool
+s_check_guards (s_takeover_t *self, const char *const *maps, size_t count)
+{
+    json_auto_t *hello = mirror_state_hello (self->target);
+    bool good = hello;
+    for (size_t at = 0; good && self->demand != MIRROR_VERIFIED && at < count; at++)
+        good = mirror_state_lists (hello, "mirrored", maps[at]) || s_check_guard (self, maps[at]);
+    return good;
+}
+
 static bool
 s_add_marks (const s_takeover_t *self, mirror_transaction_t *transaction, const char *const *maps,
              size_t count, s_mark_t *kinds)
@@ -454,7 +499,8 @@ mirror_take_over (const tool_t *tool, copy_target_t *target, const char *const *
     bool good = marks || copy_out_of_memory (target->error);
     for (size_t at = 0; good && demand == MIRROR_WHOLE && at < count; at++)
         good = s_refuse_flaws (target, maps[at]);
-    good = good && s_check_limits (&self, maps, count) && s_mark (&self, maps, count, marks);
+    good = good && s_check_guards (&self, maps, count) && s_check_limits (&self, maps, count)
+           && s_mark (&self, maps, count, marks);
     for (size_t at = 0; good && at < count; at++) {
         lacks_leases |= marks[at] == MARK_PROMOTED && !mirror_jobs_are_reported (target, maps[at]);
         self.map = maps[at];
