@@ -10,6 +10,7 @@ import os
 import socket
 import subprocess
 import threading
+import time
 
 from cluster import BUILD, PATIENCE, check, main, wait, zgp
 from storage import Disk
@@ -211,17 +212,29 @@ def names_what_it_omits(server):
 
 def reads_without_using(server):
     server.tool("map", "set", "default", "idle", "1h")
-    server.redis(b"SET text value", b"HSET hash field value", b"RPUSH list job")
-    keys = b"text", b"hash", b"list"
-    wait("the keys are idle", lambda: all(server.peer.ask("IDLE", "default", key).value >= 1500 for key in keys), 60)
-    server.tool("queue", "length", "list")
-    server.tool("dump")
-    server.tool("scan", "--values")
+    server.redis(b"SET text value", b"HSET hash field value", b"RPUSH list job", b"XADD stream 1-1 a b",
+                 b"XGROUP CREATE stream group 0")
+    keys = b"text", b"hash", b"list", b"stream"
+    wait("the keys are idle", lambda: all(server.peer.ask("IDLE", "default", key).value >= 2500 for key in keys), 60)
+    start = time.monotonic()
+    for line in ("queue length list", "queue stats list", "queues", "dump", "scan --values", "size", "ttl text", "owner text", "big",
+                 "hot", "get text --no-touch", "get hash --no-touch", "get stream --no-touch", "watch text --count 1",
+                 "watch hash --count 1", "backup --fast " + os.path.join(server.directory, "idle")):
+        server.tool(*line.split())
     server.tool("--map", "imported", "import", url_of(server, "/0"))
-    server.redis(b"OBJECT ENCODING text", b"MEMORY USAGE text", b"MEMORY USAGE hash", b"CLIENT NO-TOUCH ON")
+    commands = [command + b" " + key for key in keys for command in (
+        b"TYPE", b"EXISTS", b"TTL", b"EXPIRETIME", b"OBJECT ENCODING", b"OBJECT IDLETIME", b"OBJECT REFCOUNT", b"MEMORY USAGE")]
+    commands += b"XINFO STREAM stream", b"XINFO GROUPS stream", b"XINFO CONSUMERS stream group"
+    for command, route in itertools.product(commands, ROUTES[:2]):
+        server.redis(*route(command))
+    server.redis(*commands, b"SCAN 0 TYPE hash", b"KEYS *", b"RANDOMKEY", b"DBSIZE", b"CLIENT NO-TOUCH ON")
     server.redis(*[b"GET text", b"MGET text text", b"HGETALL hash"] * 20, b"CLIENT NO-TOUCH OFF")
+    elapsed = 1000 * (time.monotonic() - start)
     for key in keys:
-        check(server.peer.ask("IDLE", "default", key).value >= 1000, "%r has been used" % key)
+        check(server.peer.ask("IDLE", "default", key).value >= 1250 + elapsed, "%r has been used" % key)
+    before = server.peer.ask("IDLE", "default", b"text").value
+    server.tool("get", "text")
+    check(server.peer.ask("IDLE", "default", b"text").value < before, "a script's read does not keep its session alive")
 
 
 def follows_redis_commands(server):

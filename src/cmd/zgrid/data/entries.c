@@ -12,6 +12,7 @@
 
 static struct {
     bool raw, if_absent, if_present;
+    bool no_touch;
     const char *read;
     uint64_t fence, count, ttl_ms;
 } s_options;
@@ -45,14 +46,16 @@ s_handle_failure (const tool_t *self, int status, const zgrid_options_t *options
     return tool_report (self, status, text);
 }
 
-COMMAND (get, HELP_ENTRIES + 1, 1, 1, "KEY [--raw] [--count N] [--read lease|confirm|stale] [--fence TOKEN]",
-         "Print the value of a key, or the elements of a collection", .uses_map = true,
-         .examples = "get greeting\nget photo --raw > photo.jpg",
-         OPTIONS (FLAG ("raw", s_options.raw, "Do not print a newline after the value",
-                        .overridden_by = "json"),
-                  STRING ("read", "lease|confirm|stale", s_options.read,
-                          "Read consistency (default: lease); stale reads from any replica"),
-                  S_FENCE, COUNT (s_options.count, "Print at most N elements")))
+COMMAND (
+    get, HELP_ENTRIES + 1, 1, 1,
+    "KEY [--raw] [--count N] [--read lease|confirm|stale] [--fence TOKEN] [--no-touch]",
+    "Print the value of a key, or the elements of a collection", .uses_map = true,
+    .examples = "get greeting\nget photo --raw > photo.jpg",
+    OPTIONS (FLAG ("raw", s_options.raw, "Do not print a newline after the value", .overridden_by = "json"),
+             STRING ("read", "lease|confirm|stale", s_options.read,
+                     "Read consistency (default: lease); stale reads from any replica"),
+             S_FENCE, COUNT (s_options.count, "Print at most N elements"),
+             FLAG ("no-touch", s_options.no_touch, "Do not count as a use for idle timeouts and eviction")))
 {
     zgrid_bytes_t key = zgrid_str (tool->operands[0]);
     zgrid_options_t options = ZGRID_OPTIONS_INIT;
@@ -63,6 +66,7 @@ COMMAND (get, HELP_ENTRIES + 1, 1, 1, "KEY [--raw] [--count N] [--read lease|con
     options.read = s_options.read ? options_index ("lease|confirm|stale", s_options.read) : ZGRID_READ_LEASE;
     if (options.read < 0)
         return tool_complain (tool, "--read must be lease, confirm or stale, not %s", s_options.read);
+    zgrid_client_skip_kept (tool->client, s_options.no_touch);
     zgrid_entry_t entry;
     int status = zgrid_client_get (tool->client, tool->map, key, &options, &entry);
     options.want_ttl = false;

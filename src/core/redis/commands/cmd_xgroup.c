@@ -43,6 +43,9 @@ s_send (redis_request_t *request, collection_command_id_t command, const bytes_t
     buf_t *words = request_words (request);
     bytes_t key = request_arg (request, (uint32_t) request_command (request)->first);
     grid_request_t record = collection_record (request, command, key, args, count, words);
+    //  Monitoring programs poll XINFO, which must not keep an idle stream alive.
+    static const options_t peek = { .given = OPT_peek };
+    record.options = command == COLLECTION_XINFO ? &peek : nullptr;
     if (record.value.kind == VALUE_NIL)
         request_fail (request, REDIS_OOM);
     else
