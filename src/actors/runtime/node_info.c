@@ -91,12 +91,17 @@ s_is_mirrored (const view_t *, const map_settings_t *map)
     return map->mirrored;
 }
 
+static unsigned
+s_policy (const view_t *view, const map_settings_t *map)
+{
+    return map->policy == MAP_POLICY_NODE ? view->agreed.policy : map->policy;
+}
+
 //  The limits of such a map are suspended, so it may evict when it is promoted.
 static bool
 s_is_limited_mirror (const view_t *view, const map_settings_t *map)
 {
-    unsigned policy = map->policy == MAP_POLICY_NODE ? view->agreed.policy : map->policy;
-    return map->mirrored && (map->max_entries || map->max_bytes) && policy != MAP_POLICY_NONE;
+    return map->mirrored && (map->max_entries || map->max_bytes) && s_policy (view, map) != MAP_POLICY_NONE;
 }
 
 //  Adds a field to `fields` that lists the matching maps that the user may write. Returns false, and adds
@@ -124,6 +129,18 @@ s_list_maps (const view_t *view, const user_t *user, const char *field,
     return count > 0;
 }
 
+//  Tells a writer whether its map can evict, because the settings need the monitor permission. Returns false
+//  if it adds no field.
+static bool
+s_add_evicts (const view_t *view, const user_t *user, bytes_t name, buf_t *fields)
+{
+    if (!view || name.size == 0 || (user && !users_may (user, RIGHT_WRITE, name)))
+        return false;
+    const map_settings_t *map = view_map (view, name);
+    wire_add_named_uint (fields, "evicts", map->mode != MAP_AP && s_policy (view, map) != MAP_POLICY_NONE);
+    return true;
+}
+
 //  Only AP maps need the time at which a request was sent, so other clusters' clients are spared the work.
 static bool
 s_wants_send_times (const view_t *view)
@@ -142,9 +159,10 @@ node_info_hello (const node_info_t *info, const request_t *request, const uint8_
     uint32_t lists = s_list_maps (view, user, "protected", s_is_protected, &names);
     lists += s_list_maps (view, user, "mirrored", s_is_mirrored, &names);
     lists += s_list_maps (view, user, "mirrored_with_limits", s_is_limited_mirror, &names);
+    bool has_evicts = s_add_evicts (view, user, request->map, &names);
     bool has_clock = s_wants_send_times (view);
     wire_add_map (&tree, info->pairs + 1 + (session ? 1 : 0) + (user ? 2 : 0) + info->is_isolated + is_proxied
-                             + lists + has_clock);
+                             + lists + has_evicts + has_clock);
     buf_add (&tree, info->hello.data, info->hello.size);
     wire_add_named_uint (&tree, "era", info->era);
     if (has_clock)

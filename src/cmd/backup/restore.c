@@ -456,8 +456,9 @@ s_restore (restore_t *self)
             "the restore is incomplete and clients are still locked out; %s rerun this command, or "
             "cancel with zgrid restore --abort",
             restore_remedy (self->status));
-    restore_count_evictions (self->tool, &self->plan);
-    if (there < self->lasting && !self->plan.evictions.count && !self->plan.idles) {
+    evictions_t *evictions = &self->plan.evictions;
+    evictions_await (evictions, self->tool);
+    if (there < self->lasting && !evictions->count && !self->plan.idles) {
         tool_complain (self->tool,
                        "%" PRIu64
                        " entries or parts of collections are missing, and clients are still locked "
@@ -476,6 +477,10 @@ s_restore (restore_t *self)
     s_wait_until_served (self);
     if (self->manifest.has_old_hashes && cluster_number (self->plan.cluster, "level") >= FEATURE_HASH_SWEEP)
         cluster_await_conversion (self->tool);
+    //  The members have tolerated large hash tables until now, and converted hashes can be larger. Otherwise
+    //  the count stands, because further evictions would be caused by clients.
+    if (evictions->are_due || self->manifest.has_old_hashes)
+        evictions_await (evictions, self->tool);
     return true;
 }
 

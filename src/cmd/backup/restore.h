@@ -16,6 +16,7 @@ typedef struct {
     bytes_t order;    // With --map, the request that declares the map, if the cluster needs it
     json_t *hidden;   // The maps for restore_is_hidden, each with the number of entries that are left out
     bool idles;       // A map deletes idle entries, so entries may disappear during the restore
+    bool evicts_volatile; // A map has the policy volatile-lru
     uint64_t value_max; // Of the cluster
     evictions_t evictions;
     bool omits_hidden; // Entries in `hidden` are left out
@@ -37,10 +38,6 @@ restore_is_hidden (const restore_plan_t *plan, bytes_t map, bool from_ap_file);
 //  followed by "rerun this command".
 const char *
 restore_remedy (int status);
-
-//  Counts the entries that the whole cluster has evicted since restore_check.
-void
-restore_count_evictions (tool_t *tool, restore_plan_t *plan);
 
 //  Prints the result, and returns the exit code. `kept` counts the entries that --merge left as they were.
 int

@@ -162,7 +162,7 @@ restore_map (tool_t *tool, restore_plan_t *plan)
     archive_collections_clear (&self.collections);
     target_close (&self.target);
     if (good) {
-        evictions_end (&plan->evictions, tool);
+        evictions_await (&plan->evictions, tool);
         return restore_sum_up (tool, plan, self.restored, self.kept, seconds);
     }
     if (self.error.status != ZGRID_OK)

@@ -30,9 +30,8 @@ typedef struct {
 //  The limits and counters of the members that can hold data. UINT64_MAX means no known limit.
 typedef struct {
     uint64_t bytes, entries, key_max, value_max;
-    uint64_t used_bytes, used_entries, evicted;
-    bool evicts;
-    bool unanswered; // A member's statistics are missing from the sums
+    uint64_t used_bytes, used_entries;
+    bool evicts, evicts_volatile;
 } s_capacity_t;
 
 //  ------------------------------------------------------------------------------------------------
@@ -239,6 +238,7 @@ s_read_settings (const tool_t *tool, restore_plan_t *plan, s_contents_t *content
     bool evicts = false;
     JSON_EACH (map, maps) {
         evicts = evicts || s_evicts (map);
+        plan->evicts_volatile |= s_setting (map, "policy") == MAP_POLICY_VOLATILE_LRU;
         plan->idles = plan->idles || s_setting (map, "idle");
     }
     json_decref (saved);
@@ -280,9 +280,8 @@ s_add_member (s_capacity_t *self, member_link_t link)
     s_raise_limit (&self->value_max, cluster_number (hello, "value_max"));
     self->used_bytes += (uint64_t) cluster_number (stats, "used_bytes");
     self->used_entries += (uint64_t) cluster_number (stats, "entries");
-    self->evicted += (uint64_t) cluster_number (stats, "evicted");
     self->evicts = self->evicts || cluster_number (stats, "evicting");
-    self->unanswered = self->unanswered || !stats;
+    self->evicts_volatile |= cluster_number (stats, "evicting_volatile") != 0;
     json_decref (stats);
     json_decref (hello);
 }
@@ -298,14 +297,9 @@ s_capacity (const tool_t *tool, json_t *cluster)
         return capacity;
     }
     member_clients_follow (&clients, cluster);
-    JSON_EACH (member, members) {
-        member_link_t link = member_link_of (NULL);
-        for (size_t at = 0; at < clients.count; at++)
-            if (strcmp (clients.ships[at].name, cluster_text (member, "name")) == 0)
-                link = clients.ships[at].link;
+    JSON_EACH (member, members)
         if (!cluster_flag (member, "witness"))
-            s_add_member (&capacity, link);
-    }
+            s_add_member (&capacity, member_clients_find (&clients, cluster_text (member, "name")));
     member_clients_end (&clients);
     return capacity;
 }
@@ -540,7 +534,9 @@ restore_check (tool_t *tool, restore_plan_t *plan)
     s_capacity_t capacity = s_capacity (tool, plan->cluster);
     plan->value_max = capacity.value_max;
     capacity.evicts = capacity.evicts || evicts;
-    plan->evictions = (evictions_t) { capacity.evicts, !capacity.unanswered, capacity.evicted, .count = 0 };
+    if (!tool->map_explicit)
+        plan->evictions = evictions_begin_cluster (tool, capacity.evicts || plan->evicts_volatile
+                                                             || capacity.evicts_volatile);
     return s_check_room (tool, plan, &contents, capacity) ? EXIT_DONE : EXIT_REFUSED;
 }
 
@@ -570,17 +566,9 @@ restore_remedy (int status)
     }
 }
 
-void
-restore_count_evictions (tool_t *tool, restore_plan_t *plan)
-{
-    s_capacity_t capacity = s_capacity (tool, plan->cluster);
-    plan->evictions.is_known &= !capacity.unanswered;
-    plan->evictions.count = plan->evictions.is_known ? s_left (capacity.evicted, plan->evictions.before) : 0;
-}
-
 #define S_USABLE                                                                                             \
-    "the rest is restored and clients can use it. A full cache loses some entries even with its original "   \
-    "limits, and --allow-eviction makes that a success. If you need every entry, raise the memory limits, "
+    "the rest is restored and clients can use it. For a cache that may lose entries, --allow-eviction "      \
+    "makes that a success. If you need every entry, raise the memory limits, "
 
 //  The same command would be refused now, because its target is no longer empty.
 static const char *

@@ -3,17 +3,23 @@
 #include "evictions.h"
 
 #include <inttypes.h>
+#include <poll.h>
 #include <sodium.h>
 #include <string.h>
 #include <sys/param.h>
 
-#include "cluster/view/map_settings_text.h"
 #include "cmd/zgrid/queries/cluster.h"
+#include "cmd/zgrid/queries/member_clients.h"
 #include "cmd/zgrid/queries/member_link.h"
 #include "host/clocks.h"
 
 static constexpr uint64_t S_CLOCK_SLACK_MS =
     1000; // By the server's clock, an entry can expire this much sooner
+//  In this time, backups apply the last writes, and every storage actor compares its size with its limits.
+static constexpr int S_SETTLE_MS = 1000;
+static constexpr unsigned S_SETTLE_ROUNDS = 5;
+//  Without statistics, the wait also has to cover a member that puts off its evictions (memory_targets.c).
+static constexpr int S_BLIND_WAIT_MS = 4000;
 
 //  A request that is denied would appear in the audit log.
 static bool
@@ -25,38 +31,118 @@ s_may_monitor (const tool_t *tool)
 }
 
 static bool
-s_may_evict (const tool_t *tool, json_t *cluster)
+s_may_evict (const tool_t *tool)
 {
-    JSON_EACH (map, json_object_get (cluster, "maps"))
-        if (strcmp (cluster_text (map, "name"), tool->map) == 0
-            && map_settings_of (map).policy != MAP_POLICY_NODE)
-            return map_settings_of (map).policy != MAP_POLICY_NONE;
-    json_auto_t *stats = member_link_fetch (member_link_of (tool->client), "STATS", nullptr);
-    return cluster_number (stats, "evicting") || cluster_number (stats, "evicting_volatile");
+    zgrid_entry_t reply;
+    if (zgrid_client_call (tool->client, "HELLO", tool->map, nullptr, nullptr, nullptr, &reply) != ZGRID_OK)
+        return true;
+    json_auto_t *hello = tree_to_json (reply.value);
+    return !json_object_get (hello, "evicts") || cluster_number (hello, "evicts");
+}
+
+typedef struct {
+    uint64_t evicted;
+    bool is_complete;   // Every member has answered
+    bool is_over_limit; // True of any member
+} s_survey_t;
+
+static bool
+s_exceeds (json_int_t used, json_int_t limit)
+{
+    return limit > 0 && used > limit;
+}
+
+static void
+s_add_member (s_survey_t *self, member_link_t link)
+{
+    json_auto_t *stats = member_link_fetch (link, "STATS", nullptr);
+    json_int_t bytes = cluster_number (stats, "used_bytes") + cluster_number (stats, "index_bytes");
+    self->evicted += (uint64_t) cluster_number (stats, "evicted");
+    self->is_complete &= stats != nullptr;
+    self->is_over_limit |= s_exceeds (bytes, cluster_number (stats, "capacity_bytes"))
+                           || s_exceeds (cluster_number (stats, "entries"),
+                                         cluster_number (stats, "capacity_entries"));
+}
+
+//  Asks for a map's count last, so that it includes the evictions that brought a member within its limit.
+static s_survey_t
+s_survey (const tool_t *tool, const char *map)
+{
+    int status;
+    json_auto_t *cluster = cluster_fetch_current (tool->client, tool->map, &status);
+    s_survey_t survey = { .is_complete = cluster != nullptr };
+    if (!cluster)
+        return survey;
+    member_clients_t clients = { .tool = tool };
+    json_t *members = json_object_get (cluster, "members");
+    if (json_array_size (members) <= 1)
+        s_add_member (&survey, member_link_of (tool->client));
+    else {
+        member_clients_follow (&clients, cluster);
+        JSON_EACH (member, members)
+            if (!cluster_flag (member, "witness") && (!map || cluster_member_responds (member)))
+                s_add_member (&survey, member_clients_find (&clients, cluster_text (member, "name")));
+        member_clients_end (&clients);
+    }
+    if (map)
+        survey.is_complete &= map_count_evictions (tool, cluster, map, &survey.evicted);
+    return survey;
+}
+
+static evictions_t
+s_begin (const tool_t *tool, evictions_t self)
+{
+    if (self.are_possible && !self.lacks_statistics) {
+        s_survey_t survey = s_survey (tool, self.map);
+        self.before = survey.evicted;
+        self.is_known = survey.is_complete;
+    }
+    return self;
 }
 
 evictions_t
 evictions_begin (const tool_t *tool)
 {
-    int status;
-    json_auto_t *cluster = s_may_monitor (tool) ? cluster_fetch_current (tool->client, tool->map, &status)
-                                                : nullptr;
-    evictions_t self = { .are_possible = cluster && s_may_evict (tool, cluster),
-                         .lacks_statistics = !cluster };
-    self.is_known = self.are_possible && map_count_evictions (tool, cluster, tool->map, &self.before);
-    return self;
+    bool are_possible = s_may_evict (tool);
+    return s_begin (tool, (evictions_t) { tool->map, are_possible,
+                                          .lacks_statistics = are_possible && !s_may_monitor (tool) });
+}
+
+evictions_t
+evictions_begin_cluster (const tool_t *tool, bool are_possible)
+{
+    return s_begin (tool, (evictions_t) { .are_possible = are_possible });
+}
+
+bool
+evictions_are_visible (const evictions_t *self, const tool_t *tool)
+{
+    uint64_t size;
+    return !self->lacks_statistics || zgrid_client_size (tool->client, tool->map, &size) != ZGRID_DENIED;
 }
 
 void
-evictions_end (evictions_t *self, const tool_t *tool)
+evictions_count (evictions_t *self, const tool_t *tool)
 {
-    int status;
-    uint64_t after = 0;
-    json_auto_t *cluster = self->is_known ? cluster_fetch_current (tool->client, tool->map, &status)
-                                          : nullptr;
-    self->is_known = cluster && map_count_evictions (tool, cluster, tool->map, &after)
-                     && after >= self->before;
-    self->count = self->is_known ? after - self->before : 0;
+    if (!self->is_known)
+        return;
+    s_survey_t survey = s_survey (tool, self->map);
+    self->is_known = survey.is_complete && survey.evicted >= self->before;
+    self->count = self->is_known ? survey.evicted - self->before : self->count;
+    self->are_due = self->is_known && survey.is_over_limit;
+}
+
+void
+evictions_await (evictions_t *self, const tool_t *tool)
+{
+    if (self->lacks_statistics)
+        poll (nullptr, 0, S_BLIND_WAIT_MS);
+    for (unsigned round = 0; self->is_known && round < S_SETTLE_ROUNDS; round++) {
+        poll (nullptr, 0, S_SETTLE_MS);
+        evictions_count (self, tool);
+        if (self->count || !self->are_due)
+            break;
+    }
 }
 
 //  Returns false if a key could not be looked up.
@@ -88,16 +174,13 @@ s_count_missing (evictions_t *self, const tool_t *tool, zgrid_pipeline_t *pipeli
 void
 evictions_find_missing (evictions_t *self, const tool_t *tool, copy_batch_t *stored)
 {
-    uint64_t size;
     hash_secret_t secret;
-    //  One request shows whether the user may read the map, without filling the audit log.
-    if (stored->count == 0 || zgrid_client_size (tool->client, tool->map, &size) == ZGRID_DENIED)
+    if (!self->lacks_statistics)
         return;
     randombytes_buf (&secret, sizeof secret);
     zgrid_pipeline_t *pipeline = zgrid_pipeline_new (tool->client);
     zgrid_client_skip_kept (tool->client, true); // The reads then do not count as uses
-    self->are_possible = true;
-    self->is_known = pipeline && copy_batch_deduplicate (stored, &secret);
+    self->is_known = pipeline && (!stored->count || copy_batch_deduplicate (stored, &secret));
     for (uint32_t first = 0; self->is_known && first < stored->count; first += COPY_BATCH_ENTRIES)
         self->is_known = s_count_missing (self, tool, pipeline, stored, first);
     zgrid_client_skip_kept (tool->client, false);
@@ -114,6 +197,9 @@ evictions_report (const evictions_t *self, const tool_t *tool, bool are_allowed,
         tool_warn (tool, "%" PRIu64 " entries %s", self->count, fate);
     else if (self->count)
         return tool_reject (tool, "%" PRIu64 " entries %s; %s", self->count, fate, advice);
+    else if (self->are_due && !are_allowed)
+        return tool_reject (tool, "a member exceeds its memory limit, so entries will be evicted; %s",
+                            advice);
     return are_allowed || !self->are_possible || self->is_known
            || tool_reject (tool, "cannot tell whether entries were evicted, because a member did not "
                                  "answer; see `zgrid check`, or add --allow-eviction");

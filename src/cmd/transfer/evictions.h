@@ -7,20 +7,35 @@
 #include "cmd/zgrid/command_line/tool.h"
 
 typedef struct {
-    bool are_possible; // False too if the user may not read the settings
+    const char *map;   // NULL for the whole cluster
+    bool are_possible; // The map has an eviction policy, or the server does not say
     bool is_known;     // Every member has answered
+    bool are_due;      // A member still exceeds its limit
     uint64_t before, count;
     bool lacks_statistics; // The user may not read them
 } evictions_t;
 
-//  Call these before the first write to the tool's map, and after the last.
+//  Call one of these before the first write to the tool's map, or to any map of the cluster.
 evictions_t
 evictions_begin (const tool_t *tool);
+evictions_t
+evictions_begin_cluster (const tool_t *tool, bool are_possible);
+
+//  False if the user has no way to find out whether the tool's map has evicted entries.
+bool
+evictions_are_visible (const evictions_t *self, const tool_t *tool);
+
+//  Counts the evictions so far.
 void
-evictions_end (evictions_t *self, const tool_t *tool);
+evictions_count (evictions_t *self, const tool_t *tool);
+
+//  The same after the last write. A member accepts replicated writes beyond its limit and evicts afterward,
+//  so this first waits for all members to be within their limits, which takes at least a second.
+void
+evictions_await (evictions_t *self, const tool_t *tool);
 
 //  Without statistics, this looks up the `stored` keys, and counts those that are gone before their expiry
-//  time. Call it after evictions_end.
+//  time. Call it after evictions_await.
 void
 evictions_find_missing (evictions_t *self, const tool_t *tool, copy_batch_t *stored);
 

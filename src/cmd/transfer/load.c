@@ -683,6 +683,11 @@ s_load (load_t *self)
     if (!s_examine (self))
         return EXIT_USAGE;
     self->evictions = evictions_begin (self->tool);
+    if (!s_options.allow_eviction && !evictions_are_visible (&self->evictions, self->tool))
+        return tool_report (self->tool, ZGRID_DENIED,
+                            "nothing was loaded, because the map may evict entries, and this user could not "
+                            "find out whether it has; use a key with the monitor or read permission, or add "
+                            "--allow-eviction");
     if (self->format == FORMAT_CSV)
         s_load_rows (self);
     else if (self->format == FORMAT_RESP)
@@ -709,11 +714,13 @@ s_load (load_t *self)
     if (self->stopped)
         tool_complain (self->tool, "%s: stopped after line %" PRIu64 " because no server is responding",
                        self->file, self->lines.number);
-    else {
-        evictions_end (&self->evictions, self->tool);
+    else if (s_options.allow_eviction)
+        evictions_count (&self->evictions, self->tool);
+    else if (self->loaded) {
+        evictions_await (&self->evictions, self->tool);
         evictions_find_missing (&self->evictions, self->tool, &self->stored);
     }
-    bool has_all = self->stopped
+    bool has_all = self->stopped || !self->loaded
                    || evictions_report (&self->evictions, self->tool, s_options.allow_eviction,
                                         "raise the memory limits and run the command again, or add "
                                         "--allow-eviction");

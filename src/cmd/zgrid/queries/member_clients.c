@@ -162,6 +162,15 @@ member_clients_request (member_clients_t *self, int64_t *streamed, double *parts
     }
 }
 
+member_link_t
+member_clients_find (const member_clients_t *self, const char *name)
+{
+    for (size_t at = 0; at < self->count; at++)
+        if (strcmp (self->ships[at].name, name) == 0)
+            return self->ships[at].link;
+    return member_link_of (nullptr);
+}
+
 void
 member_clients_end (member_clients_t *self)
 {

@@ -41,4 +41,8 @@ void
 void
     member_clients_end (member_clients_t *self);
 
+//  Returns the link to a member. Its client is NULL if there is no connection.
+member_link_t
+member_clients_find (const member_clients_t *self, const char *name);
+
 #endif

@@ -4,6 +4,7 @@
 
 #include "storage/ap/ap.h"
 #include "storage/commit/intents.h"
+#include "storage_limits.h"
 
 #define S_INTENT_BYTES_EXEMPT (UINT64_C (256) << 20)
 
@@ -14,6 +15,10 @@ limit_usage (const storage_t *storage, const eviction_t *scope)
     if (scope->map)
         return (room_t) { scope->all.entries, scope->all.used_bytes };
     room_t usage = { pool->entries, pool->used_bytes + pool->index_bytes };
+    //  A restore makes many hash tables grow at once, and each exists twice until its entries have moved.
+    //  That brief peak would evict from the backup of a full cache, although the result fits.
+    if (storage->cluster.restoring && limits_can_evict (storage))
+        usage.bytes -= pool->index_bytes / 2;
     //  An intent counts only for what it will store. Otherwise a transaction that removes data could not run
     //  when memory is full, or would evict other keys.
     if (storage->intents) {
