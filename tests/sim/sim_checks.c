@@ -340,7 +340,6 @@ checks_start (sim_t *sim)
     s_state.wants_victim = sim->plan.copies > 1 && !(sim->plan.ingredients & WITH (permanent))
                            && choose_if (sim->seed, "kill when safe", 0.6);
     trouble_reset ();
-    tools_reset ();
     sim_at (sim, S_STEP, event_new (s_on_step, bytes_of (NULL, 0)));
 }
 

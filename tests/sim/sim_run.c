@@ -23,6 +23,7 @@
 #include "sim_settings.h"
 #include "sim_subscribers.h"
 #include "sim_old_hashes.h"
+#include "sim_tool.h"
 #include "sim_upgrade.h"
 
 #define S_PATIENCE (60 * SIM_SECOND) // After the faults, until everything must be well
@@ -256,6 +257,7 @@ s_set_up (sim_t *sim)
         snprintf (sim->keys[key], sizeof sim->keys[key], "key%" PRIu32, key);
         sim->recent[key] = LINEAR_ABSENT;
     }
+    tools_reset ();
     upgrade_start (sim);
     old_hashes_start (sim);
     for (uint32_t slot = 0; slot < sim->plan.slots; slot++)
