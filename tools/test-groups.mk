@@ -85,6 +85,7 @@ GROUP_VARIANTS = \
     tests/system/check_large_evictions.py \
     tests/system/check_large_pops.py \
     tests/system/check_large_values.py \
+    tests/system/check_loaded_caches.py \
     tests/system/check_lock_supervisor.py \
     tests/system/check_many_cores.py \
     tests/system/check_many_fences.py \
