@@ -8,6 +8,7 @@ libzgrid_inner_la_SOURCES += \
     src/actors/http/http_actor.c \
     src/actors/journal/journal_actor.c src/actors/journal/journal_crew.c src/actors/journal/journal_damage.c \
     src/actors/journal/journal_files.c src/actors/journal/journal_load.c src/actors/journal/journal_newest.c \
+    src/actors/journal/journal_queue.c \
     src/actors/journal/journal_sound.c src/actors/journal/journal_votes.c src/actors/journal/journal_writer.c \
     src/actors/net/conn_queue.c src/actors/net/conn_table.c src/actors/net/listeners.c src/actors/net/owner_connections.c \
     src/actors/net/handshakes.c \

@@ -300,6 +300,13 @@ node_start_journal (zgrid_node_t *self)
         && (!s_is_renewed (self) || s_keep_new_id (self, &why)))
         self->journal = actor_new (&journal_actor_spec, &args, &why);
     self->journal_status.format = self->disk.folder.self.head.version;
+    if (self->journal && args.sync == JOURNAL_ALWAYS && !node_has_peers (self)) {
+        self->journal_status.queue = journal_queue_new (self->journal_inproc);
+        if (!self->journal_status.queue) {
+            text_printf (&why, "cannot connect an inproc socket");
+            return s_report (self, false, &why);
+        }
+    }
     //  The beacon waits for a vote so briefly that no lease ends meanwhile
     self->votes = self->journal ? journal_votes_new (&self->disk, self->timing.lease / 4) : NULL;
     if (self->journal && !self->votes)
@@ -311,6 +318,7 @@ void
 node_stop_journal (zgrid_node_t *self, uint64_t drain, bool kept)
 {
     kept = kept && self->journal;
+    journal_queue_destroy (&self->journal_status.queue);
     actor_destroy (&self->journal, drain);
     if (kept && self->journal_status.whole)
         journal_sound_end (&self->disk.folder);

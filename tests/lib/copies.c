@@ -234,7 +234,8 @@ static options_t
 s_options (copies_t *self, const copies_ask_t *ask, uint8_t session[SESSION_SIZE])
 {
     options_t options = { .given = (ask->ifversion ? OPT_ifversion : 0) | (ask->park ? OPT_park : 0)
-                                   | (ask->track ? OPT_track : 0) | (ask->ticket ? OPT_ticket : 0),
+                                   | (ask->track ? OPT_track : 0) | (ask->ticket ? OPT_ticket : 0)
+                                   | (ask->lazy ? OPT_lazy : 0),
                           .ticket = ask->ticket,
                           .ifversion = ask->ifversion };
     if (ask->session) {

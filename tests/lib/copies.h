@@ -104,7 +104,7 @@ typedef struct {
     uint64_t wait;  // 0: the default, but LOCK does not wait
     uint64_t fence; // 0: none
     uint64_t token; // UNLOCK, LEASE: the value; 0: none
-    bool park, track;
+    bool park, track, lazy;
     bytes_t tree;   // EXEC: the value
     bytes_t entries; // RESTORE: the value
     bool in_with; // The session is given in a preceding WITH, as routing clients do

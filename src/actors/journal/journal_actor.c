@@ -25,6 +25,8 @@
 #define S_SYNCED_MS 1      // While a snapshot is being synced, it is looked after as often
 #define S_MARK_MS 10       // Without new entries, until the log says that all of it is on disk
 
+static constexpr uint64_t S_LAZY_MS = 10; // How long lazy batches wait for one that needs a sync
+
 //  A storage actor.
 typedef struct {
     uint8_t route[S_ROUTE_MAX];
@@ -54,6 +56,7 @@ typedef struct {
     //  Messages for the next block
     zmq_msg_t messages[JOURNAL_PARTS];
     size_t count, bytes;
+    uint64_t write_at;  // They wait until then, because all are lazy
     bool dirty, marked; // Something was not synced; the log's end says that all of it was
     uint64_t sync_at;
     bool probing; // The first storage actor waits for JOURNAL_MSG_PROBE
@@ -255,7 +258,7 @@ s_notify_done (s_journal_t *self)
 {
     for (uint32_t actor = 0; actor < self->actors; actor++) {
         s_client_t *client = &self->clients[actor];
-        if (client->batch == client->done)
+        if (client->batch == client->done || !client->route_size) // A shared queue can overtake its HERE
             continue;
         journal_msg_t done = { .kind = JOURNAL_MSG_DONE, .number = client->batch, .bytes = client->bytes };
         if (!self->confirm (self->directory->storages[actor], &done))
@@ -315,11 +318,19 @@ s_follow_clock (s_journal_t *self, const timestamps_t *moment)
         self->clock_at = moment->now + S_RETRY_MS;
 }
 
+static bool
+s_has_room (const s_journal_t *self)
+{
+    return self->count < JOURNAL_PARTS && (self->count == 0 || self->bytes < S_BLOCK_MAX) && !self->stuck;
+}
+
 //  Returns the milliseconds until the next sync is due.
 static uint64_t
 s_commit (s_journal_t *self, uint64_t now)
 {
     bool idle = self->count == 0;
+    if (!idle && now < self->write_at && !self->dirty && s_has_room (self))
+        return self->write_at - now;
     if (self->halt >= HALT_FAILED || !s_write (self, now))
         return UINT64_MAX;
     bool due = self->settled || self->sync == JOURNAL_ALWAYS
@@ -491,7 +502,7 @@ s_receive_here (s_journal_t *self, uint32_t actor, zmq_msg_t *route)
 
 //  Takes the message's content.
 static void
-s_accept_batch (s_journal_t *self, const journal_msg_t *head, zmq_msg_t *body)
+s_accept_batch (s_journal_t *self, const journal_msg_t *head, zmq_msg_t *body, uint64_t now)
 {
     s_client_t *client = &self->clients[head->actor];
     size_t size = zmq_msg_size (body);
@@ -499,6 +510,10 @@ s_accept_batch (s_journal_t *self, const journal_msg_t *head, zmq_msg_t *body)
     client->bytes += size;
     if (self->halt >= HALT_FAILED)
         return;
+    if (head->kind == JOURNAL_MSG_BATCH)
+        self->write_at = 0;
+    else if (self->count == 0)
+        self->write_at = now + S_LAZY_MS;
     zmq_msg_init (&self->messages[self->count]);
     zmq_msg_move (&self->messages[self->count++], body);
     self->bytes += size;
@@ -519,9 +534,8 @@ s_receive_settled (s_journal_t *self, bytes_t partitions)
 static bool
 s_wants (void *arg, size_t which)
 {
-    const s_journal_t *self = arg;
     (void) which;
-    return self->count < JOURNAL_PARTS && (self->count == 0 || self->bytes < S_BLOCK_MAX) && !self->stuck;
+    return s_has_room (arg);
 }
 
 static bool
@@ -541,8 +555,10 @@ s_receive (void *arg, size_t which, const timestamps_t *moment)
     if (head.actor >= self->actors
         || (late && (head.kind == JOURNAL_MSG_PIECE || head.kind == JOURNAL_MSG_BEGUN)))
         head.kind = 0;
-    if (head.kind == JOURNAL_MSG_BATCH)
-        s_accept_batch (self, &head, &body);
+    if (head.kind == JOURNAL_MSG_BATCH || head.kind == JOURNAL_MSG_LAZY)
+        s_accept_batch (self, &head, &body, moment->now);
+    else if (head.kind == JOURNAL_MSG_HURRY)
+        self->write_at = 0;
     else if (head.kind == JOURNAL_MSG_HERE)
         s_receive_here (self, head.actor, &route);
     else if (head.kind == JOURNAL_MSG_PROBE)

@@ -5,6 +5,8 @@
 //  On its inproc ROUTER (journal_msg.h), it takes these messages from the storage actors:
 //    HERE        Identifies the sender
 //    BATCH       Records for the write-ahead log
+//    LAZY        The same, but they may wait a few milliseconds to share the sync of a later batch
+//    HURRY       Ends that wait
 //    BEGUN       A snapshot of a partition has begun, and includes all earlier batches
 //    PIECE       The next records of that snapshot, its end, or its cancellation
 //    SETTLED     Partitions for which it is now known which replica counts after a restart (storage_settled)
@@ -24,7 +26,7 @@
 
 #include "actors/runtime/actor_directory.h"
 #include "actors/base/log_fn.h"
-#include "journal_msg.h"
+#include "journal_queue.h"
 #include "journal_writer.h"
 
 #define JOURNAL_ACTORS_MAX 64
@@ -57,6 +59,7 @@ typedef struct {
     //  Set before the actors start
     log_fn_t logger;
     const char *path, *sync; // Settings; NULL: nothing is kept on disk
+    journal_queue_t *queue;  // NULL unless the node is standalone and storage.sync is always
     _Atomic uint32_t format;
 } journal_status_t;
 

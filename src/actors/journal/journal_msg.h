@@ -1,5 +1,6 @@
 //  journal_msg: messages between the journal and the storage actors of a node, over inproc. Each storage
-//  actor has one DEALER, connected to the journal's ROUTER. Records are not copied.
+//  actor has one DEALER, connected to the journal's ROUTER. Records are not copied. With a journal_queue,
+//  the actor sends everything but HERE and PROBE through that instead.
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef JOURNAL_MSG_H_INCLUDED
 #define JOURNAL_MSG_H_INCLUDED
@@ -10,6 +11,8 @@ typedef enum {
     //  To the journal
     JOURNAL_MSG_HERE = 1, // Once
     JOURNAL_MSG_BATCH,    // Records for the log; number: of the batch
+    JOURNAL_MSG_LAZY,     // The same, but no reply waits for them yet
+    JOURNAL_MSG_HURRY,    // Now a reply may be waiting for them
     JOURNAL_MSG_BEGUN,    // A snapshot of partition `number` has begun: earlier batches are in it
     JOURNAL_MSG_PIECE,    // Its next records; number: JOURNAL_PIECE_…
     JOURNAL_MSG_SETTLED,  // Partitions as in storage_settled; earlier batches have what came of them

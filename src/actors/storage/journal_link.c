@@ -9,7 +9,6 @@
 #include <czmq.h>
 #include "storage/feeds/replica_history.h"
 #include "storage/commit/log_journal.h"
-#include "storage/commit/log_journal.h"
 
 #define S_GATHER_MS 2             // How long entries wait for others, if no reply waits for them
 #define S_GATHER_MAX (256u << 10) // Bytes that do not wait
@@ -23,6 +22,7 @@ struct journal_link {
     size_t usual;  // Bytes that were sent at once lately: room for them is reserved at once
     uint64_t batch, since;
     uint64_t done;   // The newest batch that the journal has confirmed
+    uint64_t lazy;   // The newest batch that was sent, if the journal may let it wait; otherwise 0
     uint64_t on_way; // Bytes sent that are not written yet
     halt_t halt;     // As the journal says
     uint64_t cut;    // The journal's serial number of the snapshot being written
@@ -51,23 +51,46 @@ journal_link_new (uint32_t index, const char *inproc, uint64_t most, bool waits,
     return self;
 }
 
+static bool
+s_send_message (journal_link_t *self, const journal_msg_t *head, zmq_msg_t *body)
+{
+    if (self->status && self->status->queue)
+        return journal_queue_send (self->status->queue, head, body);
+    return inner_msg_send (self->socket, NULL, bytes_of (head, sizeof *head), body);
+}
+
 //  False without memory: the records stay.
 static bool
 s_send (journal_link_t *self, journal_msg_kind_t kind, uint64_t number, buf_t *records)
 {
     journal_msg_t head = { .kind = kind, .actor = self->index, .number = number, .cut = self->cut };
     zmq_msg_t body;
-    return inflight_bytes_message (records, &body)
-           && inner_msg_send (self->socket, NULL, bytes_of (&head, sizeof head), &body);
+    return inflight_bytes_message (records, &body) && s_send_message (self, &head, &body);
+}
+
+//  Returns true if nothing is left to send.
+static bool
+s_send_batch (journal_link_t *self, journal_msg_kind_t kind)
+{
+    size_t size = self->records.size;
+    self->usual = size > self->usual ? size : self->usual - (self->usual - size) / 8;
+    if (!size || !s_send (self, kind, self->batch, &self->records))
+        return size == 0;
+    self->on_way += size;
+    self->lazy = kind == JOURNAL_MSG_LAZY ? self->batch : 0;
+    return true;
 }
 
 static void
 s_send_records (journal_link_t *self)
 {
-    size_t size = self->records.size;
-    self->usual = size > self->usual ? size : self->usual - (self->usual - size) / 8;
-    if (size && s_send (self, JOURNAL_MSG_BATCH, self->batch, &self->records))
-        self->on_way += size;
+    (void) s_send_batch (self, JOURNAL_MSG_BATCH);
+}
+
+bool
+journal_link_send_lazily (journal_link_t *self)
+{
+    return s_send_batch (self, JOURNAL_MSG_LAZY);
 }
 
 void
@@ -177,7 +200,7 @@ s_begin_cut (journal_link_t *self, storage_t *storage, uint64_t partition, uint6
                            .cut = self->cut };
     self->piece = false;
     s_send_records (self); // They belong in front of it
-    inner_msg_send (self->socket, NULL, bytes_of (&head, sizeof head), NULL);
+    s_send_message (self, &head, NULL);
 }
 
 void
@@ -248,6 +271,15 @@ s_settle (journal_link_t *self, storage_t *storage)
         s_send (self, JOURNAL_MSG_SETTLED, 0, settled);
 }
 
+//  A read may have seen what a lazy batch has changed, and then waits for its sync.
+static void
+s_hurry (journal_link_t *self, const storage_t *storage)
+{
+    const journal_msg_t head = { .kind = JOURNAL_MSG_HURRY, .actor = self->index };
+    if (self->lazy > self->done && storage_held_bytes (storage) && s_send_message (self, &head, NULL))
+        self->lazy = 0;
+}
+
 uint64_t
 journal_link_flush (journal_link_t *self, storage_t *storage, uint64_t now)
 {
@@ -257,6 +289,7 @@ journal_link_flush (journal_link_t *self, storage_t *storage, uint64_t now)
         s_send_records (self);
         due = UINT64_MAX;
     }
+    s_hurry (self, storage);
     storage_halt (storage, s_halt (self), now);
     return due == UINT64_MAX ? due : due - now;
 }

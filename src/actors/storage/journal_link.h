@@ -29,6 +29,10 @@ void *
 buf_t *
     journal_link_buffer (journal_link_t *self, uint64_t batch, uint64_t now);
 
+//  Sends them now, without asking for a sync. Returns false if memory is short.
+[[nodiscard]] bool
+journal_link_send_lazily (journal_link_t *self);
+
 //  When they have to be sent, on the clock of `now`; UINT64_MAX: there are none.
 uint64_t
     journal_link_due (const journal_link_t *self);

@@ -69,6 +69,13 @@ s_port_journal (void *arg, uint64_t batch)
     return journal_link_buffer (self->journal, batch, self->now);
 }
 
+static bool
+s_port_enqueue (void *arg)
+{
+    storage_actor_t *self = arg;
+    return journal_link_send_lazily (self->journal);
+}
+
 //  ------------------------------------------------------------------------------------------------
 //  The actor
 
@@ -148,6 +155,7 @@ s_join (storage_actor_t *self, const storage_actor_args_t *given, buf_t *why)
                             .moved = s_port_moved,
                             .ask = s_port_request,
                             .journal = s_port_journal,
+                            .enqueue = given->journal && given->journal->queue ? s_port_enqueue : nullptr,
                             .release = storage_actor_release };
     storage_join (self->storage, given->node, given->lease, &port);
     storage_measure_links (self->storage, s_link_traffic, given->congestion);

@@ -10,7 +10,7 @@
 #define OPT_INTERNAL                                                                                         \
     (OPT_fwd | OPT_epoch | OPT_relayed | OPT_detach | OPT_far | OPT_split | OPT_result | OPT_nodes           \
      | OPT_plain | OPT_cause | OPT_park | OPT_after | OPT_acks | OPT_ticket | OPT_yield | OPT_publication    \
-     | OPT_oversize | OPT_whole | OPT_origin | OPT_execute | OPT_minsync | OPT_vote)
+     | OPT_oversize | OPT_whole | OPT_origin | OPT_execute | OPT_minsync | OPT_vote | OPT_lazy)
 
 //  Every operation accepts these.
 #define OPT_COMMON                                                                                           \

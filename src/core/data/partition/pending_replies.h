@@ -13,6 +13,7 @@ typedef struct {
     uint32_t partition;   // Local index
     uint8_t kind;         // reply_dep_kind_t
     bool confirms; // The voters must confirm it
+    bool is_lazy;  // It may be sent before the commit, once its entry has a place in the log
     uint64_t id;          // Request id
     uint64_t seq;         // Log entry that must be committed before the reply may be sent; 0: none
 } reply_dep_t;

@@ -24,6 +24,13 @@ barrier_is_holding (const partition_t *part)
     return part->transactions->barrier.holds;
 }
 
+void
+barrier_note_early_reply (const storage_t *self, partition_t *part)
+{
+    if (self->logs.barrier.needs_release)
+        part->transactions->barrier.id = 0;
+}
+
 static void
 s_end_hold (storage_t *self, uint64_t now)
 {

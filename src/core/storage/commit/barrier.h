@@ -37,6 +37,10 @@ barrier_position (const partition_t *part);
 bool
 barrier_is_holding (const partition_t *part);
 
+//  Call before a reply reveals an uncommitted entry. After a hold has timed out, that counts as a commit.
+void
+barrier_note_early_reply (const storage_t *self, partition_t *part);
+
 //  Ends a hold that has lasted too long. Returns the milliseconds until that is due, or UINT64_MAX.
 uint64_t
 barrier_tick (storage_t *self, uint64_t now);

@@ -1,4 +1,4 @@
-//  replica_intents: keeps transactions over several partitions whole when storage.sync is not `always`.
+//  replica_intents: keeps transactions over several partitions whole, with no more syncs than necessary.
 //
 //  Each step of a transaction relies on the one before it: the decision on the prepared intents, the
 //  execution of a part on the decision, and the removal of the decision on the executed parts. A power cut
@@ -9,8 +9,12 @@
 //  - A standalone node has one log, of which a power cut leaves a prefix, so it needs no sync. But its
 //    storage actors pass their entries to the journal independently. Therefore the reply to a step waits
 //    until the journal has written it.
+//  - With storage.sync=always, the storage actors of a standalone node share one queue to the journal. A
+//    *lazy* step is answered as soon as its entry is in that queue. The steps that execute the other parts
+//    are not lazy, and their sync covers all that came before (ADR 126).
 //  SPDX-License-Identifier: MPL-2.0
 #include "data/partition/intent.h"
+#include "barrier.h"
 #include "log_journal.h"
 #include "log_progress.h"
 #include "replicated_log.h"
@@ -77,4 +81,33 @@ bool
 storage_awaits_journal (const storage_t *self)
 {
     return self->logs.step_batch > self->logs.synced;
+}
+
+bool
+replica_is_lazy_step (const op_context_t *call)
+{
+    const storage_t *self = call->storage;
+    return self->cluster.port.enqueue && !self->logs.halt && call->status == ZGRID_OK
+           && bytes_equal (call->request->map, intent_map ()) && !barrier_is_holding (call->partition);
+}
+
+void
+replica_enqueue_lazy_steps (storage_t *self)
+{
+    reply_dep_t *marks = self->replies.marks;
+    bool has_steps = false;
+    for (uint32_t at = 0; at < self->replies.mark_count; at++)
+        if (marks[at].is_lazy) {
+            replica_write (self, &marks[at].partition, 1);
+            has_steps = true;
+        }
+    if (!has_steps || !self->cluster.port.enqueue (self->cluster.port.arg))
+        return;
+    for (uint32_t at = 0; at < self->replies.mark_count; at++) {
+        partition_t *part = &self->partitions[marks[at].partition];
+        if (marks[at].is_lazy && marks[at].seq <= part->journal->written) {
+            barrier_note_early_reply (self, part);
+            marks[at].seq = 0;
+        }
+    }
 }

@@ -56,7 +56,16 @@ partition_t *
 replica_unsynced (storage_t *self);
 
 //  ------------------------------------------------------------------------------------------------
-//  Steps of transactions with DURABLE_LATER (replica_intents.c)
+//  Steps of transactions (replica_intents.c)
+
+//  For an EXEC with the option `lazy` that has logged an entry: true if its reply need not wait for a sync.
+[[nodiscard]] bool
+replica_is_lazy_step (const struct op_context *call);
+//  Passes the entries of the current message's lazy steps to the journal, which frees their replies.
+void
+replica_enqueue_lazy_steps (storage_t *self);
+
+//  The rest is for DURABLE_LATER.
 
 //  Call after an entry was appended to the partition's log.
 void

@@ -179,6 +179,10 @@ typedef struct {
     //  The buffer for records to the journal (data/journal_files/journal_block.h), to which those of this
     //  batch are added. When they are on disk, storage_synced is called. Only with config.durable.
     buf_t *(*journal) (void *arg, uint64_t batch);
+    //  Passes that buffer on now, without asking for a sync. Whatever any storage actor passes on later comes
+    //  after it in the log. Returns false if out of memory. NULL unless the node is standalone and syncs
+    //  every write.
+    bool (*enqueue) (void *arg);
     //  A reply given to storage_hold may be sent. The frames are valid during the call. The tag includes
     //  STORAGE_PARTIAL if some of its records follow later.
     void (*release) (void *arg, unsigned tag, const bytes_t *before, size_t before_count,

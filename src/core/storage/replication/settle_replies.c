@@ -130,6 +130,8 @@ storage_settle (storage_t *self, request_batch_t *batch, buf_t *out, uint64_t no
         now = batch->moment.now;
     if (!replica_read_lease (self, now))
         s_settle_late_reads (self, out, now);
+    if (self->cluster.port.enqueue)
+        replica_enqueue_lazy_steps (self);
     bool any = false, asks = false;
     bool has_votes = batch->vote && read_quorum_is_reached_by (self, batch->vote);
     for (uint32_t index = 0; index < self->replies.mark_count; index++) {

@@ -261,6 +261,7 @@ s_mark (op_context_t *call)
         .partition = (uint32_t) (part - call->storage->partitions),
         .kind = (uint8_t) kind,
         .confirms = s_lacks_proof (call, kind, wrote) && s_needs_confirmation (call),
+        .is_lazy = wrote && call->options.given & OPT_lazy && replica_is_lazy_step (call),
         .id = call->request->id,
         .seq = seq
     };

@@ -1,17 +1,21 @@
 //  check_replica_intents: with storage.sync=second or no, the steps of a transaction wait for the journal,
-//  and nothing else does.
+//  and nothing else does. With storage.sync=always, the lazy steps of a standalone node do not wait.
 //  SPDX-License-Identifier: MPL-2.0
 #include "data/partition/intent.h"
 #include "data/journal_files/journal_table.h"
 #include "lib/copies.h"
 #include "lib/rig.h"
 #include "lib/test.h"
+#include "storage/commit/barrier.h"
 #include "storage/commit/log_journal.h"
+#include "storage/maps/storage_state.h"
 
 #define WAITS 999
 
 static copies_t s_copies;
 static uint64_t s_id;
+static bool s_is_lazy, s_has_memory;
+static size_t s_enqueued; // Bytes of the journal's buffer
 
 static void
 s_open (int members, uint32_t actors)
@@ -27,6 +31,7 @@ static void
 s_tear_down (void)
 {
     copies_close (&s_copies);
+    s_is_lazy = false;
 }
 
 //  Of the last request.
@@ -55,6 +60,7 @@ s_step (op_t op, bool read_only, bool stores)
                  &(intent_list_t) { stores, buf_bytes (&records) });
     copies_ask_t ask = { .op = OP_EXEC, .id = ++s_id, .map = WIRE_INTENT_MAP, .key = name };
     ask.tree = buf_bytes (&tree);
+    ask.lazy = s_is_lazy;
     copies_ask (&s_copies, 0, &ask);
     buf_clear (&intent);
     buf_clear (&first);
@@ -137,4 +143,70 @@ TEST (a_disk_that_is_behind_refuses_the_whole_step_so_that_it_is_repeated)
     storage_halt (s_copies.storage[0], HALT_NONE, s_copies.now);
     s_step (OP_PUT, false, false);
     ck_assert_uint_eq (s_status (), ZGRID_OK);
+}
+
+static bool
+s_enqueue (void *)
+{
+    s_enqueued = s_has_memory ? s_copies.journal[0].size : 0;
+    return s_has_memory;
+}
+
+static storage_t *
+s_open_lazy (void)
+{
+    storage_config_t config = rig_config (2, 1);
+    config.durable = DURABLE_ALWAYS;
+    copies_open_settled (&s_copies, 1, 1, &config);
+    s_copies.storage[0]->cluster.port.enqueue = s_enqueue;
+    s_is_lazy = s_has_memory = true;
+    return s_copies.storage[0];
+}
+
+TEST (a_lazy_step_is_answered_once_its_entry_is_in_the_queue)
+{
+    s_open_lazy ();
+    s_step (OP_PUT, false, true);
+    ck_assert_uint_eq (s_status (), ZGRID_OK);
+    ck_assert (s_enqueued > 0 && s_enqueued == s_copies.journal[0].size);
+    copies_ask (&s_copies, 0, &(copies_ask_t) { .op = OP_GET, .id = ++s_id, .key = "key" });
+    ck_assert_uint_eq (s_status (), WAITS);
+    s_write (0);
+    ck_assert_uint_eq (s_status (), ZGRID_OK);
+}
+
+TEST (only_the_step_of_a_transaction_can_be_lazy)
+{
+    s_open_lazy ();
+    copies_ask (&s_copies, 0,
+                &(copies_ask_t) { .op = OP_PUT, .id = ++s_id, .key = "a", .value = "1", .lazy = true });
+    ck_assert_uint_eq (s_status (), WAITS);
+}
+
+TEST_LOOP (a_step_waits_for_its_sync_if_it_cannot_be_lazy, 0, 4)
+{
+    storage_t *storage = s_open_lazy ();
+    s_is_lazy = _i != 0;
+    s_has_memory = _i != 1;
+    if (_i == 2)
+        storage->cluster.port.enqueue = nullptr;
+    if (_i == 3)
+        barrier_hold (storage, 1, s_copies.now);
+    s_step (OP_PUT, false, false);
+    ck_assert_uint_eq (s_status (), WAITS);
+    barrier_release (storage, 1, s_copies.now);
+    s_write (0);
+    ck_assert_uint_eq (s_status (), ZGRID_OK);
+}
+
+//  The next step could get into the backup, at a storage actor that has not begun to hold yet.
+TEST (a_lazy_step_voids_a_barrier_that_has_timed_out)
+{
+    storage_t *storage = s_open_lazy ();
+    barrier_hold (storage, 1, s_copies.now);
+    copies_run (&s_copies, 2 * BARRIER_HOLD_MS);
+    s_step (OP_PUT, false, false);
+    ck_assert_uint_eq (s_status (), ZGRID_OK);
+    barrier_release (storage, 1, s_copies.now);
+    ck_assert (!barrier_covers (storage->partitions, 1));
 }
