@@ -236,6 +236,8 @@ s_leave (commit_t *self, commit_state_t next, uint64_t now)
         case COMMIT_FINISHING: // A part that is left to the resolver has not confirmed its replicas
             if (self->needs_resolver && commit_needs_min_sync (self) && !self->by_parts)
                 commit_add_doubt (self, DOUBT_MIN_SYNC);
+            if (self->is_lazy && !self->has_finished_part)
+                commit_add_doubt (self, DOUBT_MIN_SYNC);
             break;
         case COMMIT_RELEASING:
             if (next == COMMIT_PREPARING || next == COMMIT_DEFERRING)
@@ -397,6 +399,8 @@ commit_new (const commit_port_t *port, uint64_t serial, const commit_request_t *
         commit_destroy (&self);
         return NULL;
     }
+    self->is_lazy = request->view && request->view->members_count == 1 && request->view->members[0].syncs
+                    && self->parts.writes && self->parts.count > 1 && !commit_is_sliced (self);
     s_expect_conflicts (self, request, now);
     if (request->is_stale) // RECORDING needs a key that leads to the home
         commit_name_intents (self);

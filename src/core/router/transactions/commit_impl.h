@@ -38,7 +38,7 @@ typedef enum {
 //  Why a committed transaction must be answered with MAYBE. A later value overrides an earlier one.
 typedef enum {
     DOUBT_NONE,
-    DOUBT_MIN_SYNC,     // A part may have fewer replicas than min_sync requires
+    DOUBT_MIN_SYNC,     // A part may have fewer replicas than min_sync requires, or may not be on disk
     DOUBT_RECORD_FAILED // A record has failed after the decision, and the caller will not see its reply
 } commit_doubt_t;
 
@@ -57,6 +57,7 @@ struct commit {
     commit_report_t report;
     bool has_session, is_native;
     bool by_parts; // As in its intents
+    bool is_lazy;  // All parts share one log, so only the steps of FINISHING wait for the disk
     request_key_t request_key;
     option_set_t options;
     uint64_t fence, ticket;
@@ -83,6 +84,7 @@ struct commit {
     bool has_conflict;       // Since PREPARING or PROBING began, it has found a key locked or changed
     commit_part_t *claimed;  // The part that has met another transaction's claim, or NULL
     bool was_screened;       // It has been in SCREENING
+    bool has_finished_part;  // A part has confirmed its execution, so the decision is on disk too
     bool needs_resolver;     // It may leave intents behind
     buf_t intent_keys;       // The encoded keys of all its intents
 

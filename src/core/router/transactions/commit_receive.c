@@ -211,6 +211,7 @@ commit_receive_finish (commit_t *self, commit_part_t *part, const reply_t *reply
 {
     bool is_below_min_sync = refusal_is (reply, REFUSAL_ENDED_BELOW_MIN_SYNC);
     bool is_executed = is_below_min_sync || s_is_settled (reply);
+    self->has_finished_part |= reply->status == ZGRID_OK;
     if (is_below_min_sync && !self->by_parts)
         commit_add_doubt (self, DOUBT_MIN_SYNC);
     //  An acknowledged transaction keeps its decision until the execution is as durable as the intent was.

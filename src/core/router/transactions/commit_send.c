@@ -89,11 +89,12 @@ static const struct {
     op_t op;
     bool has_deadline;  // They carry the caller's options, and are of no use after its deadline
     bool is_repeatable; // Executing one twice does no harm, so they need no session
+    bool may_be_lazy;   // The reply to the client does not rely on their own sync
 } s_traits[COMMIT_OVER] = {
-    [COMMIT_PREPARING] = { OP_EXEC, .has_deadline = true },
-    [COMMIT_DECIDING] = { .op = OP_EXEC },
+    [COMMIT_PREPARING] = { OP_EXEC, .has_deadline = true, .may_be_lazy = true },
+    [COMMIT_DECIDING] = { OP_EXEC, .may_be_lazy = true },
     [COMMIT_FINISHING] = { .op = OP_EXEC }, // But see s_is_repeatable
-    [COMMIT_FORGETTING] = { OP_EXEC, .is_repeatable = true },
+    [COMMIT_FORGETTING] = { OP_EXEC, .is_repeatable = true, .may_be_lazy = true },
     [COMMIT_RELEASING] = { OP_EXEC, .is_repeatable = true },
     [COMMIT_DEFERRING] = { OP_PREVIEW, .has_deadline = true },
     [COMMIT_WITHDRAWING] = { .op = OP_EXEC },
@@ -164,6 +165,10 @@ s_send (commit_t *self, const commit_part_t *part, const uint64_t *result)
         options.deadline = self->defer_ms;
         options.ticket = self->ticket;
         options.fence = self->fence;
+        ask.options = &options;
+    }
+    if (self->is_lazy && s_traits[self->state].may_be_lazy) {
+        options.given |= OPT_lazy;
         ask.options = &options;
     }
     uint32_t mark = (uint32_t) (part - self->parts.items);

@@ -18,7 +18,7 @@
 //  A request that is waiting for its reply.
 typedef struct {
     uint32_t mark, records;
-    bool has_result, checks_min_sync;
+    bool has_result, checks_min_sync, is_lazy;
     uint64_t result;
 } s_pending_t;
 
@@ -48,6 +48,7 @@ s_ask (void *arg, const commit_ask_t *ask, uint32_t mark)
         pending.result = ask->options->result;
     }
     pending.checks_min_sync = ask->options && ask->options->given & OPT_minsync;
+    pending.is_lazy = ask->options && ask->options->given & OPT_lazy;
     ck_assert_uint_lt (s_pending_count, S_RECORDS_MAX);
     s_pending[s_pending_count++] = pending;
     return true;
@@ -218,6 +219,40 @@ TEST_LOOP (a_duplicate_asks_its_parts_for_min_sync_at_any_level, 0, 2)
     ck_assert_uint_eq (s_run_to_end (commit), ZGRID_MAYBE);
     commit_destroy (&commit);
     buf_clear (&records);
+    view_destroy (&view);
+    mem_free (tags);
+}
+
+TEST_LOOP (a_lazy_decision_counts_only_once_a_part_has_confirmed_a_sync, 0, 3)
+{
+    static const unsigned finishes[] = { ZGRID_OK, ZGRID_MAYBE, ZGRID_MISMATCH };
+    uint32_t *tags = intent_tags (S_PARTITIONS);
+    view_t *view = view_new (S_PARTITIONS);
+    ck_assert (view_add_member (view, &(member_t) { .id = 1, .syncs = true }));
+    const commit_port_t port = { .ask = s_ask, .partitions = S_PARTITIONS, .tags = tags, .owner = 1 };
+    const bytes_t keys[] = { bytes_str ("a"), bytes_str ("b") };
+    buf_t records = BUF_INIT, stored = BUF_INIT;
+    for (uint32_t at = 0; at < 2; at++)
+        wire_request (&records, at + 1, OP_DEL, bytes_str ("map"), &keys[at], nullptr, nullptr);
+    wire_add_array (&stored, 1);
+    wire_reply (&stored, 1, ZGRID_OK, value_nil (), 7, nullptr);
+    const commit_request_t request = {
+        .until = S_TIME_MS, .records = { 2, buf_bytes (&records) }, .brief = true, .view = view
+    };
+    s_dice.seed = 1;
+    s_fault_odds = UINT32_MAX / 4;
+    commit_t *commit = commit_new (&port, 0, &request, 0);
+    for (int step = 0; step < 3; step++) { // Two preparations, and the decision
+        ck_assert (s_pending_count && s_pending[s_pending_count - 1].is_lazy);
+        value_t tree = { .kind = VALUE_TREE, .bytes = buf_bytes (&stored) };
+        s_reply_to_last (commit, (reply_t) { .value = step < 2 ? tree : value_int (ZGRID_OK) });
+    }
+    ck_assert (s_pending_count == 1 && !s_pending[0].is_lazy && !commit_is_answered (commit));
+    s_reply_to_last (commit, (reply_t) { .status = finishes[_i] });
+    ck_assert_uint_eq (s_run_to_end (commit), _i ? ZGRID_MAYBE : ZGRID_OK);
+    commit_destroy (&commit);
+    buf_clear (&records);
+    buf_clear (&stored);
     view_destroy (&view);
     mem_free (tags);
 }
