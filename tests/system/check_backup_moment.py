@@ -151,20 +151,22 @@ def in_cluster(scratch):
     return backups
 
 
-def standalone(scratch, persistent):
-    with Disk(sync="second", sets={"storage.actors": 3}) as disk:
-        disk.node.start("--set", "node.peer=", *(("--data-dir", disk.data) if persistent else ()))
+def standalone(scratch, sync):
+    with Disk(sync=sync or "second", sets={"storage.actors": 3}) as disk:
+        disk.node.start("--set", "node.peer=", *(("--data-dir", disk.data) if sync else ()))
         disk.node.ready()
         with Writers(disk) as writers:
-            return [back_up(disk, writers, os.path.join(scratch, "standalone-%s-%d" % (persistent, number)))
+            return [back_up(disk, writers, os.path.join(scratch, "standalone-%s-%d" % (sync, number)))
                     for number in range(rounds(2))]
 
 
 def scenario():
     with tempfile.TemporaryDirectory(prefix="zgrid-backup-") as scratch:
-        backups = in_cluster(scratch) + standalone(scratch, False) + standalone(scratch, True)
+        backups = in_cluster(scratch) + standalone(scratch, None)
+        persistent = standalone(scratch, "second") + standalone(scratch, "always")
         verify(backups)
-        return "%d backups" % len(backups)
+        verify(persistent)
+        return "%d backups" % len(backups + persistent)
 
 
 main("backups are one moment", scenario)
