@@ -64,6 +64,7 @@ libzgrid_core_la_SOURCES += \
     src/core/data/locks/keep_record.c src/core/data/locks/lock.c src/core/data/locks/lock_change.c \
     src/core/data/locks/holder.c src/core/data/locks/lock_code.c src/core/data/locks/lock_reader.c \
     src/core/data/partition/dedup.c src/core/data/partition/intent.c src/core/data/partition/lock_index.c \
+    src/core/data/partition/intent_reference.c \
     src/core/data/partition/log_entry.c src/core/data/partition/log_positions.c \
     src/core/data/partition/oplog.c src/core/data/partition/outcome.c \
     src/core/data/partition/follower_state.c \

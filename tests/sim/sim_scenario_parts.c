@@ -8,12 +8,15 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "data/partition/intent_reference.h"
 #include "protocol/slot.h"
 #include "protocol/status.h"
 #include "router/transactions/resolver.h"
+#include "storage/limits/storage_maps.h"
 
 static constexpr uint32_t S_QUEUE = 8;
 static constexpr uint64_t S_TTL_MS = 60000;
+static constexpr size_t S_LARGE = INTENT_REFERENCE_MIN + 1000;
 
 typedef struct {
     buf_t body;
@@ -350,6 +353,76 @@ s_execution_is_late (void)
         sim_fail (s_state.sim, "a set still has the member that was popped");
 }
 
+//  Returns the final value of the keys "0large" and "1large". The home's entry has two values for its key.
+static bytes_t
+s_acknowledge_large (void)
+{
+    static char value[S_LARGE + 1];
+    for (size_t at = 0; at < S_LARGE; at++)
+        value[at] = (char) ('a' + hash_mix (at) % 26);
+    s_add (OP_PUT, "0large", value + 1, nullptr);
+    s_add (OP_PUT, "0large", value, nullptr);
+    s_add (OP_PUT, "1large", value, &(options_t) { .given = OPT_px, .time = S_TTL_MS });
+    s_acknowledge ();
+    return bytes_str (value);
+}
+
+//  Returns what a replica has under a key, or nothing.
+static bytes_t
+s_stored (node_id_t node, uint32_t partition, bytes_t name, bytes_t key)
+{
+    const process_t *process = process_of (s_state.sim, node);
+    storage_t *storage = process->actors[partition % process->actors_count].storage;
+    map_t *map = map_find (storage, name);
+    store_t *store = map ? map_store (map, partition / process->actors_count) : nullptr;
+    const entry_t *entry = store ? store_find (store, hash_key (&storage->secret, key), key).entry : nullptr;
+    return entry ? entry_value (entry) : bytes_of (nullptr, 0);
+}
+
+//  Executes the transaction, and returns the bytes that storage actors have exchanged for that.
+static uint64_t
+s_execute_large (bytes_t value)
+{
+    sim_t *sim = s_state.sim;
+    const uint64_t epochs[] = { check_newest (sim)->parts[0].epoch, check_newest (sim)->parts[1].epoch };
+    uint64_t before = sim->network->carried[CHANNEL_DATA];
+    s_drain (&s_state.of_commit);
+    s_run_for (500);
+    for (uint32_t partition = 0; partition < 2; partition++) {
+        const part_t *row = &check_newest (sim)->parts[partition];
+        char key[32];
+        snprintf (key, sizeof key, "{%" PRIu32 "}%" PRIu32 "large", s_state.tags[partition], partition);
+        if (row->epoch != epochs[partition])
+            sim_fail (sim, "a large value has stalled partition %" PRIu32, partition);
+        for (uint32_t at = 0; at < row->reps_count; at++)
+            if (!bytes_equal (s_stored (row->reps[at], partition, bytes_str ("map"), bytes_str (key)), value))
+                sim_fail (sim, "a replica of partition %" PRIu32 " lacks the large value", partition);
+    }
+    return sim->network->carried[CHANNEL_DATA] - before;
+}
+
+static void
+s_values_travel_once (void)
+{
+    s_state.sim->network->in_order = true; // A part that is overtaken counts as lost
+    uint64_t carried = s_execute_large (s_acknowledge_large ());
+    if (carried >= S_LARGE)
+        sim_fail (s_state.sim, "executing the intents has sent %" PRIu64 " bytes", carried);
+}
+
+static void
+s_intent_differs (void)
+{
+    bytes_t value = s_acknowledge_large ();
+    s_run_for (500);
+    const part_t *row = &check_newest (s_state.sim)->parts[0];
+    bytes_t intent = s_stored (row->reps[row->reps[0] == row->primary], 0, intent_map (),
+                               bytes_str (s_state.home));
+    assert (intent.size > 2 * S_LARGE);
+    ((uint8_t *) (uintptr_t) intent.data)[intent.size - S_LARGE / 2] ^= 1;
+    s_execute_large (value);
+}
+
 static const struct {
     const char *rule;
     void (*run) (void);
@@ -357,7 +430,8 @@ static const struct {
     { "parts_resolved", s_committer_vanishes },    { "parts_excluded", s_preparation_is_late },
     { "parts_release", s_reply_is_lost },          { "parts_decided", s_decision_is_lost },
     { "parts_floor", s_decision_has_one_replica }, { "parts_listed", s_size_follows },
-    { "parts_moment", s_execution_is_late },       { "parts_random", s_execution_is_late }
+    { "parts_moment", s_execution_is_late },       { "parts_random", s_execution_is_late },
+    { "parts_reference", s_values_travel_once },   { "parts_in_full", s_intent_differs }
 };
 static constexpr size_t S_SCENARIOS = sizeof s_scenarios / sizeof s_scenarios[0];
 

@@ -153,6 +153,7 @@ CORE_TESTS += tests/unit/data/partition/check_read_guard
 CORE_TESTS += tests/unit/data/partition/check_replica_state
 CORE_TESTS += tests/unit/data/partition/check_session_id
 CORE_TESTS += tests/unit/data/partition/check_large_results
+CORE_TESTS += tests/unit/data/partition/check_intent_reference
 CORE_TESTS += tests/unit/data/partition/check_result_template
 CORE_TESTS += tests/unit/data/partition/check_session_table
 CORE_TESTS += tests/unit/data/partition/check_follower_state

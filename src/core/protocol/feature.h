@@ -20,6 +20,7 @@ enum {
     FEATURE_ONE_ROUND = 8,   // Intents that are decided by parts; the options `execute` and `minsync`
     FEATURE_NATIVE_TALLY = 8, // Reports also count the messages that only native patterns receive
     FEATURE_ATOMIC_FLUSH = 8, // With one partition, a gateway's EXEC may contain DESTROY
+    FEATURE_INTENT_REFERENCES = 8, // A REPL_PART may refer to a value in an intent
 };
 
 #endif

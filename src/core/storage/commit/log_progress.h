@@ -22,6 +22,7 @@ typedef struct {
     uint64_t sent;          // The last entry sent
     uint64_t part, part_sent; // For large entries: bytes acknowledged of ack + 1, and sent of sent + 1
     uint64_t part_held;       // The bytes of ack + 1 that it reported last; less than `part` if it lost some
+    uint64_t in_full_upto;    // Entries up to here are being resent, and so have no references to intents
     uint64_t commit_sent, commit_has; // The commit index sent to it, and the one that it has applied
     uint64_t progress_at;             // When `ack` last grew, or nothing was outstanding
     uint64_t last_heard_at, declined_at, sent_at, resent_at;

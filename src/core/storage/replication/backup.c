@@ -19,7 +19,10 @@
 //  accept while it is UNUSABLE or UNVERIFIED. s_state derives these states, so a new epoch resets them.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/invariant.h"
+#include "data/partition/intent.h"
+#include "data/partition/intent_reference.h"
 #include "storage/commit/prepared_log.h"
+#include "storage/limits/storage_maps.h"
 #include "storage/maps/accepted_sizes.h"
 #include "monitoring/statistics/stats.h"
 #include "log_check.h"
@@ -256,6 +259,23 @@ s_append_assembled (storage_t *self, partition_t *part)
         replica_decline (self, part, ZGRID_NOMEM);
 }
 
+//  Returns the bytes that a reference stands for, or none if this replica lacks them. The intent was
+//  committed before the primary executed it, but this message may be the first to say so.
+static bytes_t
+s_resolve (storage_t *self, partition_t *part, const repl_part_msg_t *message)
+{
+    s_learn_commit (part, message->commit);
+    (void) replica_apply (self, part, part->follower.commit, self->cluster.now);
+    map_t *map = map_find (self, intent_map ());
+    store_t *store = map ? map_store (map, (uint32_t) (part - self->partitions)) : nullptr;
+    uint64_t hash = hash_key (&self->secret, message->intent);
+    const entry_t *intent = store ? store_find (store, hash, message->intent).entry : nullptr;
+    if (!intent)
+        return bytes_of (nullptr, 0);
+    const intent_reference_t reference = { message->intent, message->key, message->offset, message->size };
+    return intent_reference_resolve (&reference, message->checksum, entry_value (intent));
+}
+
 //  A follower that runs out of memory discards all parts, and its next acknowledgement makes the primary
 //  start again (replication 5, rule 12).
 void
@@ -265,7 +285,16 @@ replica_part (storage_t *self, partition_t *part, const repl_part_msg_t *message
     replica_following_t *following = part->following;
     replica_touch (self, part);
     following->has_gap = message->seq > part->follower.matched + 1;
-    if (message->seq != part->follower.matched + 1 || message->bytes.size > message->total
+    if (message->seq != part->follower.matched + 1)
+        return;
+    repl_part_msg_t resolved;
+    if (message->is_reference) {
+        resolved = *message;
+        resolved.bytes = s_resolve (self, part, message);
+        message = &resolved;
+        following->has_gap = resolved.bytes.size == 0;
+    }
+    if (following->has_gap || message->bytes.size > message->total
         || message->offset > message->total - message->bytes.size)
         return;
     if (message->total > accepted_entry_max (self, LEFT_OUT (accepted_entry))) {

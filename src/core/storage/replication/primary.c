@@ -12,6 +12,8 @@
 //
 //  A learner gets entries from the start of its snapshot on (snapshot_sender.c).
 //  SPDX-License-Identifier: MPL-2.0
+#include "data/partition/intent_reference.h"
+#include "protocol/feature.h"
 #include "replica.h"
 
 //  This leaves time for a quarantine, which is the better remedy if the backup's whole member is stuck.
@@ -45,6 +47,42 @@ s_send_part (storage_t *self, partition_t *part, copy_t *copy, bytes_t entry, si
                                        .bytes = bytes_of (entry.data + copy->part_sent, size)));
 }
 
+static bool
+s_send_reference (storage_t *self, partition_t *part, copy_t *copy, bytes_t entry,
+                  const intent_reference_t *reference)
+{
+    uint64_t checksum = hash_bytes (bytes_of (entry.data + reference->offset, reference->size));
+    return replica_post (self, part, copy->id, copy->actor,
+                         PEER_MESSAGE (REPL_PART, .seq = copy->sent + 1, .offset = reference->offset,
+                                       .total = entry.size, .commit = part->commit, .is_reference = true,
+                                       .intent = reference->intent, .key = reference->key,
+                                       .size = reference->size, .checksum = checksum));
+}
+
+//  A learner may lack the intent. A backup that could not resolve a reference reports a gap, and the entry is
+//  then resent without any.
+static bool
+s_may_refer (const storage_t *self, const partition_t *part, const copy_t *copy)
+{
+    return !s_is_learner (part, copy) && (copy->sent >= copy->in_full_upto || LEFT_OUT (parts_in_full))
+           && self->cluster.view->level >= FEATURE_INTENT_REFERENCES && !LEFT_OUT (parts_reference);
+}
+
+//  Sends the next bytes of a large entry, or a reference that stands for them. Returns their number, or 0 if
+//  memory is short.
+static size_t
+s_send_next_part (storage_t *self, partition_t *part, copy_t *copy, bytes_t entry)
+{
+    size_t size = sooner (entry.size - copy->part_sent, REPLICA_MESSAGE_MAX);
+    intent_reference_t reference;
+    if (s_may_refer (self, part, copy) && intent_reference_find (entry, copy->part_sent, size, &reference)) {
+        if (reference.offset == copy->part_sent)
+            return s_send_reference (self, part, copy, entry, &reference) ? reference.size : 0;
+        size = reference.offset - copy->part_sent;
+    }
+    return s_send_part (self, part, copy, entry, size) ? size : 0;
+}
+
 //  Sends a large entry in parts, a few ahead of acknowledgements. False: continue after the next one.
 static bool
 s_send_parts (storage_t *self, partition_t *part, copy_t *copy, bytes_t entry)
@@ -57,9 +95,8 @@ s_send_parts (storage_t *self, partition_t *part, copy_t *copy, bytes_t entry)
         copy->part_sent = acknowledged;
     while (copy->part_sent < entry.size
            && copy->part_sent - acknowledged < REPLICA_PARTS * REPLICA_MESSAGE_MAX) {
-        size_t left = entry.size - copy->part_sent;
-        size_t size = left < REPLICA_MESSAGE_MAX ? left : REPLICA_MESSAGE_MAX;
-        if (!s_send_part (self, part, copy, entry, size))
+        size_t size = s_send_next_part (self, part, copy, entry);
+        if (size == 0)
             return false;
         copy->part_sent += size;
     }
@@ -263,6 +300,7 @@ s_tick_copy (storage_t *self, partition_t *part, copy_t *copy, uint64_t now)
     if (is_lost) {
         copy->sent = copy->ack;
         copy->part_sent = 0;
+        copy->in_full_upto = part->sequence;
         copy->has_gap = false;
         copy->gap_mark = 0;
         copy->resent_at = now;
