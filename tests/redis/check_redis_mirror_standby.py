@@ -54,6 +54,8 @@ def rejects_redis_writers(target):
             wire.send(b"".join(request(*words) for words in commands))
             replies = [wire.reply() for _ in commands]
             check("READONLY" in str(replies[-1]), "%r gets %r" % (commands, replies))
+        replies = [wire.value(*words) for words in (("SELECT", 1), ("SET", "other", 1), ("FLUSHALL",), ("GETDEL", "other"))]
+        check("READONLY" in str(replies[2]) and replies[3] == b"1", "a refused FLUSHALL has emptied a database: %r" % replies)
     check(target.send([("EVAL", "return redis.call('GET', KEYS[1])", 1, "limit")]) == [b"500"], "a script cannot read")
 
 

@@ -433,13 +433,15 @@ bool
 scan_may_destroy (redis_request_t *request, bytes_t map)
 {
     const map_settings_t *settings = request_view (request) ? view_map (request_view (request), map) : NULL;
+    if (settings && settings->mirrored)
+        return request_fail_for (request, REFUSAL_MIRRORED);
     return !settings || !settings->protected
            || request_fail_word (request, "NOPERM map '", map,
                                  "' is protected; an administrator can lift that with `zgrid map set NAME "
                                  "protected no`");
 }
 
-//  Empties the databases from `first` up to, not including, `end`, or none of them if one is protected.
+//  Empties the databases from `first` up to, not including, `end`, or none of them if one would refuse.
 static void
 s_flush (redis_request_t *request, uint32_t first, uint32_t end)
 {

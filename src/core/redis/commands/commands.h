@@ -34,8 +34,8 @@ bool
     scan_send_size (redis_request_t *request, bytes_t map, option_set_t flags, redis_reply_fn *then,
                     uint64_t mark);
 
-//  cmd_scan.c: returns false after sending an error if the map is protected. The storage actors check this
-//  too, but only after FLUSHALL may have emptied other maps.
+//  cmd_scan.c: returns false after sending an error if the map is protected or mirrored. The storage actors
+//  check this too, but only after FLUSHALL may have emptied other maps.
 bool
 scan_may_destroy (redis_request_t *request, bytes_t map);
 
