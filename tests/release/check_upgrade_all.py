@@ -39,6 +39,7 @@ def try_standalone(scratch: str) -> None:
         with node.store(OLD) as store:
             samples.fill(store, SAMPLES)
         node.tool(OLD, "backup", backups[OLD], "--fast")
+        node.tool(BUILD, "upgrade", "finish", code=1)  # The server has not been restarted yet
         for program, when in (BUILD, "after the upgrade"), (OLD, "after a downgrade"), (BUILD, "after the second upgrade"):
             node.crash_all()
             node.launch(program, "n1")

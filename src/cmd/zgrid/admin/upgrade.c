@@ -4,6 +4,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "cluster/view/view.h"
 #include "cmd/zgrid/queries/cluster.h"
 #include "cmd/zgrid/command_line/commands.h"
 #include "cmd/zgrid/queries/member_clients.h"
@@ -78,7 +79,7 @@ s_print (json_t *tree)
     if (upgrade_level (tree))
         puts ("every member supports a newer level: run `zgrid upgrade finish` to enable it (this "
               "cannot be undone)");
-    else if (level < known)
+    else if (level < known || level < VIEW_LEVEL)
         puts ("upgrade the members that do not support a newer level, one at a time");
     else if (cluster_number (tree, "converting"))
         puts ("the members are converting data in an old format; this waits while a partition is "
@@ -89,7 +90,7 @@ s_print (json_t *tree)
 
 typedef struct {
     json_int_t level;
-    bool upgrading;   // A member supports a higher level than the cluster's
+    bool upgrading;   // This tool or a member supports a higher level than the cluster's
     char behind[256]; // The members that confirm that they do not
     char silent[256]; // The members that are not known to support it, and did not answer
 } s_survey_t;
@@ -98,6 +99,7 @@ static s_survey_t
 s_survey (json_t *tree)
 {
     s_survey_t survey = { .level = cluster_number (tree, "level") };
+    survey.upgrading = survey.level < VIEW_LEVEL;
     JSON_EACH (member, json_object_get (tree, "members")) {
         char *names = cluster_flag (member, "confirmed") ? survey.behind : survey.silent;
         size_t used = strlen (names);
