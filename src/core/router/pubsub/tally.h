@@ -51,7 +51,7 @@ typedef struct {
 } tally_entry_t;
 
 //  An age is one more than the elapsed milliseconds, which leaves 0 for a message that does not exist. Only
-//  members of release 0.7 look at more than whether it is 0.
+//  members of the previous release look at more than whether it is 0.
 static inline uint64_t
 tally_age (uint64_t published_at, uint64_t now)
 {

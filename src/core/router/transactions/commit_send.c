@@ -116,8 +116,8 @@ s_executes_stored (const commit_t *self)
 }
 
 //  True if the next step, or the reply to the client, relies on this one having the floor of replicas.
-//  AWAITING asks for that at any format level, because the level may rise before the request arrives. Release
-//  0.7 ignores the option, and always checks min_sync.
+//  AWAITING asks for that at any format level, because the level may rise before the request arrives. The
+//  previous release ignores the option, and always checks min_sync.
 static bool
 s_needs_floor (const commit_t *self)
 {

@@ -5,7 +5,7 @@
 #include "storage/feeds/archive.h"
 #include "storage/feeds/replica_feed.h"
 #include "storage/feeds/replica_history.h"
-#include "storage/limits/storage_maps.h"
+#include "storage/maps/map.h"
 #include "intents.h"
 
 #define S_KEEP (256U << 10) // Buffer size that is kept between sets

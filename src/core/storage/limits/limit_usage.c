@@ -4,9 +4,18 @@
 
 #include "storage/ap/ap.h"
 #include "storage/commit/intents.h"
-#include "storage_limits.h"
+#include "limits_impl.h"
 
 #define S_INTENT_BYTES_EXEMPT (UINT64_C (256) << 20)
+
+static bool
+s_has_policy (const storage_t *storage)
+{
+    bool has_policy = storage->limits->eviction.policy != MAP_POLICY_NONE;
+    for (uint32_t at = 0; at < storage->limits->evictors_count; at++)
+        has_policy = has_policy || storage->limits->evictors[at]->policy != MAP_POLICY_NONE;
+    return has_policy;
+}
 
 room_t
 limit_usage (const storage_t *storage, const eviction_t *scope)
@@ -17,7 +26,7 @@ limit_usage (const storage_t *storage, const eviction_t *scope)
     room_t usage = { pool->entries, pool->used_bytes + pool->index_bytes };
     //  A restore makes many hash tables grow at once, and each exists twice until its entries have moved.
     //  That brief peak would evict from the backup of a full cache, although the result fits.
-    if (storage->cluster.restoring && limits_can_evict (storage))
+    if (storage->cluster.restoring && s_has_policy (storage))
         usage.bytes -= pool->index_bytes / 2;
     //  An intent counts only for what it will store. Otherwise a transaction that removes data could not run
     //  when memory is full, or would evict other keys.

@@ -432,8 +432,9 @@ s_free_destroyed (storage_t *self, uint64_t more)
         left = lazy_work (&pool->lazy, S_FREE_STEPS);
 }
 
-bool
-limits_can_evict (const storage_t *self)
+//  Memory that can be evicted makes room without an operator.
+static bool
+s_evicts (const storage_t *self)
 {
     bool evicts = eviction_is_active (&self->limits->eviction);
     for (uint32_t at = 0; at < self->limits->evictors_count; at++)
@@ -450,7 +451,7 @@ storage_alarm_full (storage_t *self, uint64_t bytes, uint64_t now)
     finding_kind_t kind = entries ? FINDING_ENTRIES : FINDING_MEMORY;
     s_raise (self, kind, entries ? &node->entries : &node->bytes, entries ? usage.entries : usage.bytes,
              bytes_of (NULL, 0), now);
-    alarms_stand (&self->alarms, kind, !limits_can_evict (self)); // So that it ends as soon as there is room
+    alarms_stand (&self->alarms, kind, !s_evicts (self)); // So that it ends as soon as there is room
     self->limits->alarm_bytes = entries ? self->limits->alarm_bytes : bytes;
 }
 
@@ -567,7 +568,7 @@ limits_make_headroom (storage_t *self, const map_t *map, room_t room, uint64_t n
         return;
     if (map && map->eviction && eviction_is_active (map->eviction))
         s_make_headroom (self, map->eviction, room, now);
-    if (limits_can_evict (self))
+    if (s_evicts (self))
         s_make_headroom (self, limits_node (self), room, now);
 }
 
@@ -659,7 +660,7 @@ storage_review_alarms (storage_t *self)
 {
     const eviction_t *node = limits_node (self);
     room_t usage = s_node_usage (self);
-    bool evicts = limits_can_evict (self);
+    bool evicts = s_evicts (self);
     alarms_stand (&self->alarms, FINDING_COPY_REFUSED,
                   s_missing (self, node->bytes.account.share / S_COPY_ROOM)
                       > footprint_node_evictable (self));

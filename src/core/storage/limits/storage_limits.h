@@ -104,10 +104,6 @@ limits_policy (const storage_t *self);
 //  True if the node or any map has a limit.
 bool
 limits_exist (const storage_t *self);
-
-//  True if the node's policy, or that of any map, can make room without an operator.
-bool
-limits_can_evict (const storage_t *self);
 //  The most bytes that this actor could ever hold.
 uint64_t
 limits_most_bytes (const storage_t *self);

@@ -312,14 +312,6 @@ map_make_store (storage_t *self, map_t *map, uint32_t local)
     return store;
 }
 
-void
-map_drop_store (map_t *map, uint32_t local)
-{
-    store_t *store = map_store (map, local);
-    atomic_store_explicit (&map->stores[local], NULL, memory_order_release);
-    store_destroy (&store);
-}
-
 bool
 storage_has_entries (storage_t *self, bytes_t name)
 {

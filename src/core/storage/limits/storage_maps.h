@@ -28,9 +28,6 @@ map_make_store (storage_t *self, map_t *map, uint32_t local);
 //  The same for the companion of a map, which is created too. NULL: out of memory.
 store_t *
 companion_make_store (storage_t *storage, const partition_t *part, bytes_t map);
-//  Detaches the store atomically; its entries are freed when no reader can see them.
-void
-map_drop_store (map_t *map, uint32_t local);
 //  Applies the settings of maps in the view. Called for each view.
 void
 storage_apply_settings (storage_t *self);

@@ -89,6 +89,15 @@ map_store (const map_t *map, uint32_t local)
     return atomic_load_explicit (&((map_t *) (uintptr_t) map)->stores[local], memory_order_acquire);
 }
 
+//  Detaches the store atomically. Its entries are freed once no reader can see them.
+static inline void
+map_drop_store (map_t *map, uint32_t local)
+{
+    store_t *store = map_store (map, local);
+    atomic_store_explicit (&map->stores[local], nullptr, memory_order_release);
+    store_destroy (&store);
+}
+
 //  These two return NULL if there is none. The entry may have expired.
 static inline store_t *
 map_find_store (storage_t *self, const partition_t *part, bytes_t name)

@@ -196,8 +196,8 @@ s_read_stored (s_exec_t *self)
     return true;
 }
 
-//  Such an EXEC is answered below min_sync too, as single reads are. The routers of release 0.7 rely on
-//  the refusal.
+//  Such an EXEC is answered below min_sync too, as single reads are. The routers of the previous release
+//  rely on the refusal.
 static bool
 s_only_reads (const s_exec_t *self)
 {
