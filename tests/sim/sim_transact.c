@@ -81,10 +81,11 @@ s_on_late (sim_t *sim, event_t *event)
 //  ------------------------------------------------------------------------------------------------
 //  min_sync
 
+//  With a floor of two, the intents are on two replicas, and the reply may precede the entry that executes them.
 static bool
 s_is_strict (const view_t *view)
 {
-    return view && view_min_sync (view, bytes_str (S_MAP)) > 1;
+    return view && view->floor < 2 && view_min_sync (view, bytes_str (S_MAP)) > 1;
 }
 
 static bool
