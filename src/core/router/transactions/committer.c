@@ -19,6 +19,11 @@
 #define S_YIELDS_MAX 3       // This leaves time for the connection to the other router to open
 #define S_RETRIES_MAX 64     // Attempts that can wait for one run
 
+//  With more runs than this, a new one may find others to share a commit with.
+constexpr uint32_t S_IDLE_RUNS = 3;
+//  For each run of a failed mixed commit, this many stay out of mixed commits. That bounds the wasted work.
+constexpr uint32_t S_UNMIXED_PER_FAILED = 8;
+
 _Static_assert(COMMITTER_NUMBER_MAX == UINT64_MAX / S_INDEXES / COMMIT_ATTEMPTS, "serials must not overflow");
 
 //  Numbers start again at 1 after years, when no intent can have that number any more.
@@ -83,9 +88,20 @@ committer_is_resolving (const committer_t *self)
     return resolver_is_busy (self->resolver);
 }
 
+//  In a new view, the partitions of the waiting runs may have other members.
+static void
+s_forget_members (const committer_t *self)
+{
+    size_t place = 0;
+    for (hash_link_t *link = nullptr; (link = hash_table_each (&self->runs, &place, link));)
+        ((run_t *) link)->members = 0;
+}
+
 void
 committer_set_view (committer_t *self, const view_t *view)
 {
+    if (view != self->view)
+        s_forget_members (self);
     self->view = view;
     if (self->losers) // A restore or a recovery can bring old versions back
         memset (self->losers, 0, sizeof *self->losers);
@@ -97,12 +113,6 @@ bool
 committer_has_one_round (const committer_t *self)
 {
     return self->view && self->view->level >= FEATURE_ONE_ROUND && self->view->members_count > 1;
-}
-
-uint64_t
-committer_turn (committer_t *self, uint64_t now)
-{
-    return resolver_turn (self->resolver, now);
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -208,17 +218,24 @@ s_ask (void *arg, const commit_ask_t *ask, uint32_t mark)
     return port->ask (port->arg, ask, run->link.hash << S_MARK_BITS | mark);
 }
 
-//  The runs still have their places in the queues. Unless the leader is yielding, they will take their turns
-//  one by one.
+//  The runs still have their places in the queues. They will take their turns one by one, except that those
+//  of a yielding or mixed commit may again be joined with others that share their keys.
 static void
 s_disband (run_t *leader)
 {
+    committer_t *self = leader->committer;
     for (run_t *run = leader, *next; run; run = next) {
         next = run->next_joined;
         run->leader = run->next_joined = NULL;
-        if (!leader->is_yielding)
+        run->members = 0;
+        if (leader->is_mixed)
+            self->unmixed_runs += S_UNMIXED_PER_FAILED;
+        else if (!leader->is_yielding)
             run->job.join_bytes = 0;
+        if (run != leader && !run->blocked)
+            TAILQ_INSERT_TAIL (&self->ready, run, in_ready);
     }
+    leader->is_mixed = false;
 }
 
 static void
@@ -291,6 +308,8 @@ s_begin (run_t *run, uint64_t now)
     buf_clear (&records);
     if (!run->commit)
         s_disband (run);
+    else if (run->is_mixed) // A locked key must hold up only the run that needs it
+        commit_yield (run->commit);
     if (!run->leader && !request.is_native)
         buf_clear (&run->lists);
     if (request.mode == COMMIT_CLAIM) // It was queued only so that its keys are announced
@@ -543,6 +562,19 @@ s_is_likely_loser (committer_t *self, commit_request_t *request)
     return self->losers && contention_recall (self->losers, request);
 }
 
+//  Under load, a run that could share a mixed commit waits in `ready` for the others that arrive in this
+//  turn. Returns true if it has to.
+static bool
+s_awaits_turn (run_t *run)
+{
+    committer_t *self = run->committer;
+    if (self->unmixed_runs)
+        self->unmixed_runs--;
+    else if (self->runs.count > S_IDLE_RUNS)
+        run->members = run_members (run);
+    return run->members && !run->blocked;
+}
+
 bool
 committer_submit (committer_t *self, const committer_job_t *job, uint64_t now)
 {
@@ -567,9 +599,12 @@ committer_submit (committer_t *self, const committer_job_t *job, uint64_t now)
     }
     if (!s_is_likely_loser (self, &run->job.request))
         run_enqueue (run);
-    bool waits = run->blocked && run->job.queues;
+    bool awaits_turn = s_awaits_turn (run);
+    bool waits = awaits_turn || (run->blocked && run->job.queues);
     bool needs_copy = job->request.is_native || (waits && !job->request.parts);
     bool has_lists = !needs_copy || s_copy_lists (run);
+    if (has_lists && awaits_turn)
+        TAILQ_INSERT_TAIL (&self->ready, run, in_ready);
     if (has_lists && !waits)
         s_begin (run, now);
     if (waits ? has_lists : run->commit && !commit_is_answered (run->commit))
@@ -594,6 +629,13 @@ committer_reply (committer_t *self, uint64_t tag, const reply_t *reply, uint64_t
     commit_reply (run->commit, reply, (uint32_t) tag & ((1U << S_MARK_BITS) - 1), now);
     s_settle (run, now);
     s_begin_ready (self, now);
+}
+
+uint64_t
+committer_turn (committer_t *self, uint64_t now)
+{
+    s_begin_ready (self, now);
+    return resolver_turn (self->resolver, now);
 }
 
 bool

@@ -1,6 +1,7 @@
 //  committer: runs the transactions (commit.h) of one gateway or router, and a resolver for those that were
 //  abandoned. Transactions that share keys queue up here in the order of their arrival, which is much cheaper
 //  than conflicting at the partitions. Those that have waited are joined into one commit where possible.
+//  Under load, so are unrelated Redis transactions that arrive in the same turn (ADR 126).
 //  SPDX-License-Identifier: MPL-2.0
 #ifndef COMMITTER_H_INCLUDED
 #define COMMITTER_H_INCLUDED
@@ -76,9 +77,10 @@ struct committer_job {
     bool may_move;        // It is a native transaction that another router could run
 };
 
-//  Copies a transaction and starts it as soon as possible. It is never answered during this call. Returns
-//  false if out of memory, in which case nothing was done. `parts` is not copied, and must live until
-//  the answer. A native transaction that is already running here gets that attempt's answer instead.
+//  Copies a transaction and starts it as soon as possible, which may be in the next committer_turn. It is
+//  never answered during this call. Returns false if out of memory, in which case nothing was done. `parts`
+//  is not copied, and must live until the answer. A native transaction that is already running here gets that
+//  attempt's answer instead.
 bool
 committer_submit (committer_t *self, const committer_job_t *job, uint64_t now);
 

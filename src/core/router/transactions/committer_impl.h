@@ -46,8 +46,10 @@ struct run {
     run_t *next_joined;
     contention_t contention;
     uint64_t queued_at; // 0 once its wait has been counted
+    uint64_t members;   // From run_members; 0: it is joined only with runs that share its keys
     uint64_t defers_until; // A native transaction ignores claims after this time
     bool answered;
+    bool is_mixed; // It leads a *mixed* commit, which includes unrelated runs
     bool writes; // Valid once it has been queued
     bool is_yielding;   // Its commit gives up after a conflict, so that it can move to another router
     uint8_t yields;     // How often that has happened
@@ -73,6 +75,7 @@ struct committer {
     TAILQ_HEAD (, run) ready; // They have reached the front of all their queues
     uint64_t last_number;
     uint32_t large_runs; // Those that may lock keys by which they are not queued
+    uint32_t unmixed_runs; // This many of the next runs stay out of mixed commits, because one has failed
     bool is_stalled; // The last commit ran out of time, so overdue ones would only wait in vain, one by one
     buf_t outcome;
 };
@@ -97,7 +100,13 @@ run_enqueue (run_t *run);
 void
 run_dequeue (run_t *run);
 
-//  Links the runs that can share the leader's commit with `leader` and `next_joined`.
+//  Returns a bit set of the members that a queued run needs, and of their roles. Returns 0 if the run must
+//  stay out of mixed commits.
+[[nodiscard]] uint64_t
+run_members (const run_t *run);
+
+//  Links the runs that can share the leader's commit with `leader` and `next_joined`. Unrelated ones are
+//  taken out of `ready`.
 void
 run_gather (run_t *leader, uint64_t now);
 

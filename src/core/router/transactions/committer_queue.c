@@ -3,12 +3,21 @@
 #include "committer_impl.h"
 
 #include "protocol/queue_keys.h"
+#include "protocol/slot.h"
 #include "commit_parts.h"
 #include "data/partition/outcome.h"
 
-#define S_JOINED_MAX 32
+#define S_JOINED_MAX 64
 #define S_JOINED_NATIVE_MAX 256 // These have no replies, whose size would be hard to foresee
-#define S_JOINED_NATIVE_ITEMS 4096
+#define S_JOINED_ITEMS 4096
+
+//  A Redis transaction's `join_bytes` allows for records that log far more than their size. A brief one has
+//  only plain PUTs, which do not.
+constexpr uint64_t S_BRIEF_BYTES_FACTOR = 16;
+constexpr uint32_t S_READY_SEARCHED = 128; // Keeps the search for unrelated runs from taking quadratic time
+constexpr uint32_t S_MEMBERS_MAX = 32;     // Each takes two bits of run_t.members
+constexpr uint64_t S_BACKUP = 1;
+constexpr uint64_t S_PRIMARY = 3; // It includes the bit of a backup
 
 //  ------------------------------------------------------------------------------------------------
 //  Queues
@@ -135,6 +144,47 @@ run_dequeue (run_t *run)
     if (run->count >= RUN_PLACES_MAX && self->config.locks)
         self->config.locks->large_runs--;
     run->count = run->blocked = 0;
+    run->members = 0;
+}
+
+//  ------------------------------------------------------------------------------------------------
+//  The members that a run needs
+
+//  Returns false if the key's partition is known to be impaired.
+static bool
+s_add_members (const committer_t *self, bytes_t key, uint64_t *members)
+{
+    const view_t *view = self->view;
+    const part_t *part = &view->parts[slot_partition (slot_of_key (key), view->partitions)];
+    for (uint32_t at = 0; at < part->reps_count; at++) {
+        const member_t *member = view_member (view, part->reps[at]);
+        if (!member || member->status == MEMBER_SUSPECT)
+            return false;
+        *members |= (member->id == part->primary ? S_PRIMARY : S_BACKUP) << 2 * (member - view->members);
+    }
+    return part->reps_count >= self->largest_min_sync && !part->sealed;
+}
+
+//  Reads stay out, because one key that is not quiet would cost all of them a second round.
+uint64_t
+run_members (const run_t *run)
+{
+    const committer_t *self = run->committer;
+    const commit_request_t *request = &run->job.request;
+    if (request->is_native || request->parts || !run->writes || !run->job.queues || !run->job.join_bytes
+        || run->count >= RUN_PLACES_MAX || !committer_tries_all (self)
+        || self->view->members_count > S_MEMBERS_MAX)
+        return 0;
+    uint64_t members = 0;
+    mp_reader_t reader = mp_of (request->conditions.bytes);
+    for (bytes_t map, key; intent_next_condition (&reader, &map, &key);)
+        if (!s_add_members (self, key, &members))
+            return 0;
+    reader = mp_of (request->records.bytes);
+    for (request_t record; wire_next_request (&reader, &record) == WIRE_RECORD;)
+        if (!s_add_members (self, record.key, &members))
+            return 0;
+    return members;
 }
 
 //  ------------------------------------------------------------------------------------------------
@@ -143,6 +193,7 @@ run_dequeue (run_t *run)
 typedef struct {
     run_t *leader, *last;
     uint64_t now, bytes;
+    uint64_t members; // Once it takes unrelated runs, all further ones must need exactly these; otherwise 0
     uint32_t runs, items;
 } joined_runs_t;
 
@@ -154,22 +205,32 @@ s_uses_collide (unsigned earlier, unsigned own)
            || (earlier & USE_EXCLUSIVE && own & USE_CHANGE);
 }
 
+static uint64_t
+s_bytes (const run_t *run)
+{
+    return run->job.request.records.bytes.size + run->job.extra_bytes;
+}
+
 //  Runs that have just passed a screening stay among themselves, so that newcomers cannot fail them again.
 static bool
 s_suits_native_group (const joined_runs_t *group, const run_t *run)
 {
     const commit_request_t *own = &run->job.request, *first = &group->leader->job.request;
     return group->runs < S_JOINED_NATIVE_MAX && group->now < own->until
-           && group->items + own->conditions.count + own->records.count <= S_JOINED_NATIVE_ITEMS
+           && group->bytes + s_bytes (run) <= run->job.join_bytes
            && !((own->options ^ first->options) & OPT_fence) && own->fence == first->fence
            && !run->suspicions == !group->leader->suspicions;
 }
 
+//  A run with conditions joins only unrelated runs, because one that it waits for may change those keys.
 static bool
 s_suits_redis_group (const joined_runs_t *group, const run_t *run)
 {
     const commit_request_t *own = &run->job.request, *first = &group->leader->job.request;
     return group->runs < S_JOINED_MAX && own->options == first->options && own->brief == first->brief
+           && group->bytes + s_bytes (run) <= run->job.join_bytes * (own->brief ? S_BRIEF_BYTES_FACTOR : 1)
+           && (!own->conditions.count || (run->members && !run->blocked))
+           && (!group->members || run->members == group->members)
            && contention_may_join (own, !own->brief && committer_tries_all (run->committer));
 }
 
@@ -178,9 +239,8 @@ static bool
 s_join (joined_runs_t *group, run_t *run)
 {
     const commit_request_t *request = &run->job.request;
-    uint64_t bytes = request->records.bytes.size + run->job.extra_bytes;
-    if (run->commit || run->leader || run->count >= RUN_PLACES_MAX
-        || group->bytes + bytes > run->job.join_bytes
+    uint32_t items = request->conditions.count + request->records.count;
+    if (run->commit || run->leader || run->count >= RUN_PLACES_MAX || group->items + items > S_JOINED_ITEMS
         || request->is_native != group->leader->job.request.is_native)
         return false;
     for (place_t *place = run->places; place < run->places + run->count; place++) {
@@ -197,10 +257,42 @@ s_join (joined_runs_t *group, run_t *run)
         group->last->next_joined = run;
     run->leader = group->leader;
     group->last = run;
-    group->bytes += bytes;
-    group->items += request->conditions.count + request->records.count;
+    group->bytes += s_bytes (run);
+    group->items += items;
     group->runs++;
     return true;
+}
+
+//  Joins the runs that wait for `first`, or for a later run of the group.
+static void
+s_join_waiting (joined_runs_t *group, const run_t *first)
+{
+    for (const run_t *run = first; run; run = run->next_joined)
+        for (const place_t *place = run->places; place < run->places + run->count; place++)
+            if (place->next)
+                (void) s_join (group, place->next->run);
+}
+
+//  A member that stops answering must not hold up transactions that do not need it. So an unrelated run joins
+//  only if it needs the same members as the group, in the same roles.
+static void
+s_join_unrelated (joined_runs_t *group)
+{
+    committer_t *self = group->leader->committer;
+    const run_t *last_related = group->last;
+    for (const run_t *run = group->leader; run; run = run->next_joined) {
+        if (!run->members)
+            return;
+        group->members |= run->members;
+    }
+    run_t *run = TAILQ_FIRST (&self->ready), *next;
+    for (uint32_t left = S_READY_SEARCHED; run && left; run = next, left--) {
+        next = TAILQ_NEXT (run, in_ready);
+        if (s_join (group, run))
+            TAILQ_REMOVE (&self->ready, run, in_ready);
+    }
+    group->leader->is_mixed = group->last != last_related;
+    s_join_waiting (group, last_related->next_joined);
 }
 
 void
@@ -209,10 +301,10 @@ run_gather (run_t *leader, uint64_t now)
     joined_runs_t group = { .leader = leader, .now = now };
     if (!leader->lists.size || !s_join (&group, leader))
         return;
-    for (const run_t *run = leader; run; run = run->next_joined)
-        for (const place_t *place = run->places; place < run->places + run->count; place++)
-            if (place->next)
-                (void) s_join (&group, place->next->run);
+    //  If a Redis transaction's conditions failed, those behind it would have to commit one by one.
+    if (leader->job.request.is_native || !leader->job.request.conditions.count)
+        s_join_waiting (&group, leader);
+    s_join_unrelated (&group);
     if (!leader->next_joined)
         leader->leader = NULL;
 }

@@ -33,8 +33,7 @@ bool
 contention_may_join (const commit_request_t *request, bool is_tried)
 {
     mp_reader_t reader = mp_of (request->records.bytes);
-    bool may_join = request->conditions.count == 0 && !request->has_session && !request->slice_bytes
-                    && !request->parts;
+    bool may_join = !request->has_session && !request->slice_bytes && !request->parts;
     for (request_t record; may_join && wire_next_request (&reader, &record) == WIRE_RECORD;)
         may_join = is_tried ? op_has_trait (record.op, TRAIT_ENTRY) : s_has_bounded_effect (&record);
     return may_join;

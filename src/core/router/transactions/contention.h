@@ -6,9 +6,9 @@
 
 #include "commit.h"
 
-//  True if the transaction has no conditions, and joining it cannot push another over a limit after the
-//  decision. Unless the commit `is_tried` when it is prepared, the sizes of its changes and replies must
-//  therefore depend only on its arguments.
+//  True if joining the transaction cannot push another over a limit after the decision. Unless the commit
+//  `is_tried` when it is prepared, the sizes of its changes and replies must therefore depend only on its
+//  arguments.
 bool
 contention_may_join (const commit_request_t *request, bool is_tried);
 
