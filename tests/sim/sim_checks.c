@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#include "data/partition/intent.h"
 #include "protocol/feature.h"
 #include "protocol/status.h"
 #include "sim_operator.h"
@@ -20,6 +21,7 @@
 #define S_CHECK_INTERVAL 250000
 #define S_PROBE_INTERVAL (2 * SIM_SECOND) // While the checks keep saying "healthy"
 #define S_TTL_MS 500
+#define S_ABANDONED (INTENT_PATIENCE_MS * SIM_SECOND / 1000)
 //  How long the probes may take:
 #define S_WITHOUT_FAULTS (3 * SIM_SECOND)
 #define S_FAILOVER (10 * SIM_SECOND)    // The documented time for the loss of one member
@@ -159,7 +161,11 @@ s_judge_probes (sim_t *sim)
     //  On a thin link, each of their values of over 1 MB takes up to a second.
     bool has_tiny_log = sim->plan.log_records || sim->plan.log_bytes;
     bool is_congested = sim->plan.ingredients & WITH (thin) && (sim->plan.limits || sim->plan.allocations);
-    bool is_quick = !has_tiny_log && !is_congested && sim->plan.is_punctual
+    //  A listing waits for the transaction of a stopped member. If the partition moves after that member has
+    //  restarted, the new primary does not know of the restart, and waits for progress.
+    bool may_meet_intent = failed && (failed->op == OP_SIZE || failed->op == OP_CHANGES)
+                           && s_state.probing_since < trouble_last () + S_ABANDONED;
+    bool is_quick = !has_tiny_log && !is_congested && !may_meet_intent && sim->plan.is_punctual
                     && !(sim->faults_on && sim->plan.disks) && !(failed && failed->op == OP_TRANSACT);
     //  Behind a tiny log, a transaction can outlast a session of a second or two, and must then start over.
     bool may_start_over = has_tiny_log && sim->plan.sessions_short && failed && failed->op == OP_TRANSACT;
