@@ -81,7 +81,7 @@ s_on_late (sim_t *sim, event_t *event)
 //  ------------------------------------------------------------------------------------------------
 //  min_sync
 
-//  With a floor of two, the intents are on two replicas, and the reply may precede the entry that executes them.
+//  With a floor of two, the intents are on two replicas, and the reply may precede their execution.
 static bool
 s_is_strict (const view_t *view)
 {

@@ -18,7 +18,7 @@ typedef struct {
     uint32_t queues; // 0 means one
     uint64_t length, omitted;
     unsigned losses;        // How often a version is lost at the end of its list
-    unsigned kept_versions; // If set, only so many of the latest versions can be read
+    unsigned kept_versions; // If set, only this many of the latest versions can be read
     const uint64_t *pinned;
     s_request_t requests[S_QUEUES_MAX];
     unsigned sent, received, round_trips, snapshots, snapshot_of[S_QUEUES_MAX];
