@@ -246,7 +246,7 @@ s_reply (void *arg, bytes_t encoded, bytes_t record)
 {
     sim_pubsub_t *self = arg;
     address_t address;
-    if (!pubsub_may_acknowledge (self->pubsub)) {
+    if (!pubsub_may_acknowledge (self->pubsub, process_local (self->process))) {
         wire_add_bytes (&self->held, encoded);
         wire_add_bytes (&self->held, record);
         return;
@@ -272,8 +272,7 @@ s_answer (sim_pubsub_t *self, uint32_t router, bytes_t body)
             continue;
         }
         buf_reset (&reply);
-        pubsub_answer (self->pubsub, &request, &reply);
-        if (request.op == OP_PUBLISH)
+        if (pubsub_answer (self->pubsub, &request, &reply))
             s_reply (self, bytes_of (&address, sizeof address), buf_bytes (&reply));
         else
             gateways_receive_published (self->process, router, request.id, buf_bytes (&reply));
@@ -354,12 +353,13 @@ s_turn (void *arg)
         s_connect (self);
     }
     uint64_t next = pubsub_turn (self->pubsub, now);
-    if (pubsub_may_acknowledge (self->pubsub)) {
+    if (pubsub_may_acknowledge (self->pubsub, now)) {
         mp_reader_t reader = mp_of (buf_bytes (&self->held));
         for (bytes_t address, record; mp_bytes (&reader, &address) && mp_bytes (&reader, &record);)
             s_reply (self, address, record);
         buf_clear (&self->held);
-    }
+    } else if (self->held.size)
+        next = sooner (next, PUBSUB_HELD_POLL_MS);
     return sooner (next, self->connect_at - now);
 }
 

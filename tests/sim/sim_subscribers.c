@@ -63,11 +63,12 @@ s_counts_as_gone (const view_t *view, const process_t *process)
     return !member || member->status == MEMBER_SUSPECT;
 }
 
-//  The documented exception: the message's member already counted as gone, and has ended since.
+//  The documented exception: the message's member already counted as gone, kept its lease because its clocks
+//  had stood still, and has ended since.
 static bool
 s_cannot_be_reported (const redis_peer_t *self, const publication_t *message)
 {
-    return !message->process->alive
+    return !message->process->alive && process_lost_time (message->process)
            && (s_counts_as_gone (self->views[0], message->process)
                || s_counts_as_gone (self->views[1], message->process));
 }

@@ -144,6 +144,22 @@ def lose_another_member(cluster, node, victim):
     listener.end()
 
 
+def lose_the_quorum(cluster, node):
+    """The member first withholds its acknowledgements, and then refuses messages."""
+    others = [other for other in cluster.living if other is not node]
+    with zgp.Peer(cluster.context, node.endpoint, 20 * PATIENCE) as peer:
+        def publish():
+            return peer.batch([("PUBLISH", None, b"news", b"hello", {"deadline": 200})])[0].status
+
+        for other in others:
+            other.pause()
+        wait("a message is not acknowledged", lambda: publish() != zgp.OK, 20)
+        wait("a message is refused", lambda: publish() == zgp.UNAVAILABLE, 30)
+        for other in others:
+            other.resume()
+        wait("a message is acknowledged again", lambda: publish() == zgp.OK, 30)
+
+
 def scenario():
     with Cluster(copies=2, sets={"pubsub.queue_bytes": QUEUE}, profile="lan") as cluster:
         cluster.up(3)
@@ -167,6 +183,9 @@ def scenario():
         listener.end()
         text.append(flood(cluster, members[2]))
         lose_another_member(cluster, members[2], members[0])
+        members[0].ready()
+        cluster.wait_safe(3)
+        lose_the_quorum(cluster, members[2])
         return "; ".join(text)
 
 

@@ -195,7 +195,7 @@ static void
 s_acknowledge (pubsub_actor_t *self, bytes_t address, bytes_t body)
 {
     buf_t *held = &self->held_replies;
-    if (pubsub_may_acknowledge (self->pubsub))
+    if (pubsub_may_acknowledge (self->pubsub, actor_boot ()))
         s_send_replies (self, address, body);
     else if (held->size < S_HELD_MAX) {
         buf_add (held, (size_t[2]) { address.size, body.size }, 2 * sizeof (size_t));
@@ -207,7 +207,7 @@ s_acknowledge (pubsub_actor_t *self, bytes_t address, bytes_t body)
 static void
 s_send_held_replies (pubsub_actor_t *self)
 {
-    if (!self->held_replies.size || !pubsub_may_acknowledge (self->pubsub))
+    if (!self->held_replies.size || !pubsub_may_acknowledge (self->pubsub, actor_boot ()))
         return;
     bytes_t rest = buf_bytes (&self->held_replies);
     size_t sizes[2];
@@ -243,11 +243,10 @@ s_answer (pubsub_actor_t *self, bytes_t route, bytes_t mark, bytes_t body)
     buf_reset (&self->replies);
     wire_begin (&self->replies);
     while (wire_next_request (&reader, &request) == WIRE_RECORD) {
-        publishes |= request.op == OP_PUBLISH;
         if (request.op == OP_RELEASE)
             pubsub_release (self->pubsub, &request, address);
         else
-            pubsub_answer (self->pubsub, &request, &self->replies);
+            publishes |= pubsub_answer (self->pubsub, &request, &self->replies);
     }
     bytes_t replies = self->replies.failed ? bytes_of (WIRE_SIGNATURE, WIRE_SIGNATURE_SIZE)
                                            : buf_bytes (&self->replies);
@@ -573,6 +572,8 @@ s_turn (void *arg, const timestamps_t *moment)
         poll_hint_set (xpub_socket_socket (self->gateway));
     uint64_t next = pubsub_turn (self->pubsub, self->now);
     s_send_held_replies (self);
+    if (self->held_replies.size) // No message announces that the lease has been renewed
+        next = sooner (next, PUBSUB_HELD_POLL_MS);
     next = sooner (next, reject_log_turn (&self->reject_log, &self->logger, "pubsub", self->now));
     next = sooner (next, beacon_link_turn (&self->beacon, self->now));
     if (self->members)

@@ -246,8 +246,8 @@ s_fault (const pubsub_t *self, const request_t *request, bool own, const char **
     return message_check (request, self->config.message_max, own, why);
 }
 
-void
-pubsub_answer (pubsub_t *self, const request_t *request, buf_t *out)
+static bool
+s_answer (pubsub_t *self, const request_t *request, buf_t *out)
 {
     const char *why;
     unsigned status = request->op == OP_PUBLISH || request->faulty ? s_fault (self, request, false, &why)
@@ -259,8 +259,21 @@ pubsub_answer (pubsub_t *self, const request_t *request, buf_t *out)
         pubsub_tally_client_published (self);
         uint64_t count = pubsub_publish (self, request->key, request->value.bytes, false);
         wire_reply (out, request->id, ZGRID_OK, value_int ((int64_t) count), 0, NULL);
+        return true;
     } else
         pubsub_execute_query (self, request, out);
+    return false;
+}
+
+//  A RELEASE is not refused like this, because its commit has already taken effect.
+bool
+pubsub_answer (pubsub_t *self, const request_t *request, buf_t *out)
+{
+    const lease_t *lease = self->config.lease;
+    if (request->op != OP_PUBLISH || !lease || !lease_is_isolated (lease, self->now))
+        return s_answer (self, request, out);
+    wire_reply_error (out, request->id, ZGRID_UNAVAILABLE, STATUS_NO_QUORUM);
+    return false;
 }
 
 void
@@ -315,7 +328,7 @@ s_publish (void *arg, bytes_t messages, bytes_t address, uint64_t request_id)
             s_flush_all (self);
         self->released_channel = channel;
         buf_reset (&ignored_reply);
-        pubsub_answer (self, &message, &ignored_reply);
+        s_answer (self, &message, &ignored_reply);
     }
     if (changes > S_CHANNEL_CHANGES_MAX)
         s_flush_all (self);

@@ -18,6 +18,7 @@
 #define PUBSUB_REPORT_MS 20          // Minimum interval between updates of counts to other members
 #define PUBSUB_SYNCS_MAX 4096        // Barriers waiting for an answer
 #define PUBSUB_SYNC_AGAIN_MS 1000    // A barrier is repeated after this time, because answers can be dropped
+#define PUBSUB_HELD_POLL_MS 10 // How often to ask pubsub_may_acknowledge while replies are held back
 #define PUBSUB_LIST_MAX (4u << 20)   // Bytes of names in one reply…
 #define PUBSUB_STEPS_MAX 20000000    // …and steps of matching them; beyond that the reply is PARTIAL
 #define PUBSUB_ASK_MAX 65536         // Channels in one NUMSUB
@@ -43,7 +44,7 @@ typedef struct {
     uint64_t message_max; // Maximum size of a published message
     uint64_t idle_max; // See topics_new
     uint8_t seed[HASH_SEED_SIZE];
-    const lease_t *lease; // Heartbeats stop while it has expired (event_heartbeat.h); NULL: they never stop
+    const lease_t *lease; // Needed for heartbeats (event_heartbeat.h) and replies; NULL: always valid
     bool sentinel_mode;
     const _Atomic uint64_t *events_skipped_at; // When a key event last had no known subscriber; may be NULL
     struct audience *audience; // Shared with the gateways (audience.h); NULL: publications are not ordered
@@ -91,8 +92,8 @@ pubsub_set_time (pubsub_t *self, uint64_t now);
 uint64_t
     pubsub_publish (pubsub_t *self, bytes_t channel, bytes_t message, bool own);
 
-//  Executes one record and appends its reply.
-void
+//  Executes one record and appends its reply. Returns true if that acknowledges a message.
+bool
     pubsub_answer (pubsub_t *self, const request_t *request, buf_t *out);
 
 //  Executes a RELEASE. Its reply goes to pubsub_port_t.reply with a copy of `address`, now or later.
@@ -100,10 +101,10 @@ void
     pubsub_release (pubsub_t *self, const request_t *request, bytes_t address);
 
 //  While this is false, the caller must hold back the replies to PUBLISH and RELEASE, because other members
-//  would not notice the loss of those messages. It is false at most once per process, usually for one round
-//  trip.
+//  would not notice the loss of those messages. It is false without a read lease, and usually for one round
+//  trip after a replica's first message in sentinel mode. Read `now` after publishing.
 bool
-pubsub_may_acknowledge (const pubsub_t *self);
+pubsub_may_acknowledge (const pubsub_t *self, uint64_t now);
 
 //  Publishes all messages in a body from another actor.
 void

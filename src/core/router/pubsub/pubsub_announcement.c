@@ -29,7 +29,9 @@ pubsub_announcement_turn (pubsub_t *self)
 }
 
 bool
-pubsub_may_acknowledge (const pubsub_t *self)
+pubsub_may_acknowledge (const pubsub_t *self, uint64_t now)
 {
-    return !self->announcement.is_pending;
+    //  Without a read lease, this member may count as crashed, and new subscribers expect nothing from it.
+    const lease_t *lease = self->config.lease;
+    return !self->announcement.is_pending && (!lease || now < lease_read_end (lease));
 }

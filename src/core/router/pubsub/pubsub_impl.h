@@ -50,6 +50,9 @@ typedef struct {
     uint64_t known_since; // Since when its reports have been expected
     uint64_t silent_since;
     uint64_t running_at; // When that process was last known to be running
+    uint64_t leased_until; // Since it went missing, it may have acknowledged messages until then
+    uint32_t generation;   // In the last view, without member_starts
+    uint32_t primaries;    // How many partitions it led in that view
     pubsub_sender_status_t status;
     bool is_stopping;
     bool takes_publishers; // Redis clients may publish through it at any time

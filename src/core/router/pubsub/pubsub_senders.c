@@ -5,6 +5,7 @@
 //  expect a replica's crash to disconnect them.
 //  SPDX-License-Identifier: MPL-2.0
 #include "base/mem.h"
+#include "base/timer_heap.h"
 #include "cluster/placement/master_role.h"
 #include "pubsub_impl.h"
 
@@ -33,7 +34,8 @@ s_add (pubsub_t *self, node_id_t member)
                                                             .silent_since = self->now };
 }
 
-//  Topics that were subscribed only after the member had gone have missed nothing.
+//  Topics that were subscribed only after the member had lost its read lease have missed no acknowledged
+//  message (pubsub_may_acknowledge).
 static void
 s_assume_losses (pubsub_t *self, const pubsub_sender_t *sender, bool may_have_published,
                  uint64_t subscribed_from)
@@ -41,7 +43,7 @@ s_assume_losses (pubsub_t *self, const pubsub_sender_t *sender, bool may_have_pu
     size_t place = 0;
     for (topic_t *topic = NULL; (topic = topics_next (self->topics, &place, topic));)
         if (topic->kind != TOPIC_SYNC && topic->here && topic->subscribed_at >= subscribed_from
-            && topic->subscribed_at <= sender->running_at)
+            && (topic->subscribed_at <= sender->running_at || topic->subscribed_at < sender->leased_until))
             pubsub_tally_assume_loss (self, topic, sender, may_have_published);
 }
 
@@ -52,6 +54,41 @@ s_process_ended (pubsub_t *self, pubsub_sender_t *sender)
     if (!sender->has_ended)
         s_assume_losses (self, sender, sender->has_published || sender->was_cut_off, 0);
     sender->has_ended = true;
+}
+
+static uint32_t
+s_count_primaries (const view_t *view, node_id_t member)
+{
+    uint32_t count = 0;
+    for (uint32_t at = 0; at < view->partitions; at++)
+        count += view->parts[at].primary == member;
+    return count;
+}
+
+//  Works out until when a missing member may have acknowledged messages. It can be suspected before its read
+//  lease has ended, and this member can miss the views in which it was back.
+static void
+s_track_lease (pubsub_t *self, pubsub_sender_t *sender, const view_t *view, bool is_missing)
+{
+    const member_t *member = view_member (view, sender->member);
+    uint32_t generation = member ? (uint32_t) member->generation : sender->generation;
+    bool was_missing = sender->status >= SENDER_MISSING;
+    //  The member is up at the start of each generation. Has such a period ended since the last view?
+    uint64_t periods = (uint64_t) (generation - sender->generation) + !was_missing;
+    bool has_run = periods > (is_missing ? 0 : 1);
+    if (has_run && sender->status != SENDER_RUNNING) { // It came back and left again without a report
+        sender->running_at = self->now;
+        sender->has_ended = false;
+    }
+    uint32_t primaries = is_missing ? s_count_primaries (view, sender->member) : 0;
+    if (has_run && is_missing) {
+        uint64_t lease = view->former_lease > view->agreed.lease ? view->former_lease : view->agreed.lease;
+        uint64_t length = lease_read_length (lease);
+        sender->leased_until = self->now + length + lease_margin (length);
+    } else if (is_missing && primaries < sender->primaries) // A failover waits for the end of the read lease
+        sender->leased_until = sooner (sender->leased_until, self->now);
+    sender->generation = generation;
+    sender->primaries = primaries;
 }
 
 void
@@ -72,10 +109,10 @@ pubsub_senders_set_view (pubsub_t *self, const view_t *view)
         sender->is_stopping = member && member->stopping;
         sender->takes_publishers = !self->config.sentinel_mode || sender->member == master;
         sender->has_published |= was_absent;
-        if (!member)
-            sender->status = SENDER_REMOVED;
-        else if (member->status == MEMBER_SUSPECT && !member->quarantined)
-            sender->status = SENDER_MISSING;
+        bool is_missing = !member || (member->status == MEMBER_SUSPECT && !member->quarantined);
+        s_track_lease (self, sender, view, is_missing);
+        if (is_missing)
+            sender->status = member ? SENDER_MISSING : SENDER_REMOVED;
         else if (sender->status >= SENDER_MISSING) {
             sender->status = SENDER_RETURNING;
             sender->silent_since = self->now;
@@ -148,7 +185,7 @@ pubsub_senders_turn (pubsub_t *self)
         bool is_silent = self->now >= sender->silent_since + TALLY_SILENCE_MS;
         if (is_silent && sender->status < SENDER_MISSING)
             s_note_cut (self, sender);
-        else if (is_silent)
+        else if (is_silent && self->now >= sender->leased_until)
             s_process_ended (self, sender);
         if (sender->status == SENDER_REMOVED && sender->has_ended
             && self->now >= sender->running_at + TALLY_SILENCE_MS)

@@ -27,6 +27,7 @@ s_lose_member (s_fate_t fate)
     const member_t gone = { .id = 2,
                             .mesh_port = 1,
                             .status = MEMBER_SUSPECT,
+                            .generation = s_generation,
                             .stopping = fate == S_STOPS,
                             .quarantined = fate == S_IS_CUT_OFF ? LINK_REPLICATION : LINK_NONE };
     view_t *view = view_new (4);
@@ -129,11 +130,11 @@ TEST (a_replica_announces_its_first_publisher_before_it_acknowledges_a_message)
     s_mesh_drops = s_remote_barriers_drop = true;
     s_client_publishes ("news");
     s_run (S_STEP_MS);
-    ck_assert (!pubsub_may_acknowledge (s_remote));
+    ck_assert (!pubsub_may_acknowledge (s_remote, s_now));
     s_remote_barriers_drop = false;
     s_run (PUBSUB_SYNC_AGAIN_MS + S_STEP_MS);
     s_client_publishes ("news");
-    ck_assert (pubsub_may_acknowledge (s_remote) && s_is_open (s_client));
+    ck_assert (pubsub_may_acknowledge (s_remote, s_now) && s_is_open (s_client));
     s_lose_member (S_CRASHES);
     s_wait_for_verdict ();
     ck_assert (!s_is_open (s_client));
@@ -148,7 +149,7 @@ TEST (a_report_that_an_announcement_has_overtaken_does_not_undo_it)
     s_mesh_drops = true;
     s_client_publishes ("news");
     s_run (S_STEP_MS);
-    ck_assert (pubsub_may_acknowledge (s_remote));
+    ck_assert (pubsub_may_acknowledge (s_remote, s_now));
     s_lose_member (S_CRASHES);
     s_wait_for_verdict ();
     ck_assert (!s_is_open (s_client));
@@ -162,9 +163,10 @@ TEST_LOOP (an_unanswered_announcement_ends_only_while_the_member_has_a_lease, 0,
     if (!_i)
         lease_set (&s_remote_lease, s_now, 0);
     s_client_publishes ("news");
-    for (uint64_t end = s_now + 2 * TALLY_SILENCE_MS; s_now < end && !pubsub_may_acknowledge (s_remote);)
+    for (uint64_t end = s_now + 2 * TALLY_SILENCE_MS;
+         s_now < end && !pubsub_may_acknowledge (s_remote, s_now);)
         s_run (S_STEP_MS);
-    ck_assert (pubsub_may_acknowledge (s_remote) == _i && !s_is_open (s_client));
+    ck_assert (pubsub_may_acknowledge (s_remote, s_now) == _i && !s_is_open (s_client));
 }
 
 TEST_LOOP (only_a_replica_in_sentinel_mode_waits_with_its_first_acknowledgement, 0, 2)
@@ -174,7 +176,7 @@ TEST_LOOP (only_a_replica_in_sentinel_mode_waits_with_its_first_acknowledgement,
     else
         s_start ("sentinel", "PING\r\n");
     s_client_publishes ("news");
-    ck_assert (pubsub_may_acknowledge (s_remote));
+    ck_assert (pubsub_may_acknowledge (s_remote, s_now));
 }
 
 TEST (a_replica_in_another_mode_counts_as_a_publisher_from_its_start)
@@ -312,5 +314,84 @@ TEST (a_quick_restart_does_not_hide_a_crash)
     s_mesh_drops = true;
     s_hear_new_process ();
     s_run (2 * TALLY_REPEAT_MS);
+    ck_assert (!s_is_open (s_client));
+}
+
+TEST (a_member_acknowledges_messages_only_while_it_has_a_read_lease)
+{
+    s_start ("single", "PING\r\n");
+    lease_enable_read_lease (&s_remote_lease, 1000);
+    lease_set (&s_remote_lease, s_now + 980, 0);
+    s_client_publishes ("news");
+    ck_assert (pubsub_may_acknowledge (s_remote, s_now));
+    ck_assert (!pubsub_may_acknowledge (s_remote, s_now + 375));
+    lease_init (&s_remote_lease);
+}
+
+TEST (an_isolated_member_refuses_messages)
+{
+    const request_t request = { .op = OP_PUBLISH,
+                                .has_key = true,
+                                .key = bytes_str ("news"),
+                                .value = value_bytes (bytes_str ("hello")) };
+    buf_t out = BUF_INIT;
+    reply_t reply;
+    s_start ("single", "PING\r\n");
+    lease_postpone_isolation (&s_remote_lease, 0, 1000, s_now);
+    pubsub_set_time (s_remote, s_now + LEASE_ISOLATION_MS);
+    ck_assert (!pubsub_answer (s_remote, &request, &out));
+    mp_reader_t reader = mp_of (buf_bytes (&out));
+    ck_assert (wire_next_reply (&reader, &reply) == WIRE_RECORD && reply.status == ZGRID_UNAVAILABLE);
+    ck_assert_uint_eq (pubsub_stats (s_remote)->published, 0);
+    buf_clear (&out);
+    lease_init (&s_remote_lease);
+}
+
+//  Only this member gets the view, and nothing arrives from the other one.
+static void
+s_show_member (member_status_t status, uint64_t generation, node_id_t primary)
+{
+    const member_t other = { .id = 2, .mesh_port = 1, .status = status, .generation = generation };
+    view_t *view = view_new (4);
+    ck_assert (view && view_add_member (view, &other));
+    view->agreed.lease = 8000; // The read lease lasts 3 seconds
+    for (uint32_t at = 0; at < view->partitions; at++)
+        view->parts[at].primary = primary;
+    s_mesh_drops = true;
+    pubsub_set_view (s_local, view);
+    view_destroy (&view);
+}
+
+//  The client subscribes during the read lease, after it, or after a failover.
+TEST_LOOP (a_suspected_member_counts_as_a_publisher_until_its_read_lease_has_ended, 0, 3)
+{
+    s_start ("sentinel", "PING\r\n");
+    s_show_member (MEMBER_SUSPECT, s_generation, 2);
+    s_run (_i == 1 ? 3500 : 500);
+    s_show_member (MEMBER_SUSPECT, s_generation, _i == 2 ? 1 : 2);
+    s_send (s_client, "SUBSCRIBE news\r\n");
+    s_wait_for_verdict ();
+    ck_assert (s_is_open (s_client) == (_i != 0));
+}
+
+//  This member sees both views, misses the one with the return, or misses the one with the second suspicion.
+TEST_LOOP (a_member_that_returns_and_ends_unheard_disconnects_those_who_subscribed_meanwhile, 0, 3)
+{
+    s_start ("single", "PING\r\n");
+    s_show_member (MEMBER_SUSPECT, s_generation, 1);
+    s_wait_for_verdict ();
+    s_send (s_client, "SUBSCRIBE news\r\n");
+    s_run (2 * TALLY_REPEAT_MS);
+    if (_i != 1)
+        s_show_member (MEMBER_UP, s_generation + 1, 1);
+    ck_assert (s_is_open (s_client));
+    if (_i == 2) {
+        s_show_member (MEMBER_UP, s_generation + 2, 1);
+        s_hear_new_process ();
+        s_run (2 * TALLY_REPEAT_MS);
+    } else {
+        s_show_member (MEMBER_SUSPECT, s_generation + 1, 1);
+        s_wait_for_verdict ();
+    }
     ck_assert (!s_is_open (s_client));
 }
