@@ -217,8 +217,8 @@ def reads_without_using(server):
     keys = b"text", b"hash", b"list", b"stream"
     wait("the keys are idle", lambda: all(server.peer.ask("IDLE", "default", key).value >= 2500 for key in keys), 60)
     start = time.monotonic()
-    for line in ("queue length list", "queue stats list", "queues", "dump", "scan --values", "size", "ttl text", "owner text", "big",
-                 "hot", "get text --no-touch", "get hash --no-touch", "get stream --no-touch", "watch text --count 1",
+    for line in ("queue length list", "queue stats list", "queues", "dump", "scan --values", "size", "ttl text", "owner text",
+                 "big", "hot", "get text --no-touch", "get hash --no-touch", "get stream --no-touch", "watch text --count 1",
                  "watch hash --count 1", "backup --fast " + os.path.join(server.directory, "idle")):
         server.tool(*line.split())
     server.tool("--map", "imported", "import", url_of(server, "/0"))

@@ -46,7 +46,8 @@ def replace_forever(node, route, done, acknowledged):
     try:
         while not done.is_set():
             number += 1
-            redis.commit("SET old x", "FLUSHDB", *route, "SET first %d" % number, "RPUSH list %d" % number, "SET last %d" % number)
+            redis.commit("SET old x", "FLUSHDB", *route, "SET first %d" % number, "RPUSH list %d" % number,
+                         "SET last %d" % number)
             acknowledged[0] = number
     except ConnectionError:
         pass
@@ -54,7 +55,7 @@ def replace_forever(node, route, done, acknowledged):
 
 def check_whole(redis, least):
     first, items, last, old = redis.commit("GET first", "LRANGE list 0 -1", "GET last", "GET old")
-    check([first] == items == [last] and old is None and int(first) >= least, "found %r" % [first, items, last, old])
+    check([first] == items == [last] and old is None and int(first) >= least, "found " + repr([first, items, last, old]))
 
 
 def is_never_seen_in_part(writer, reader, after_crash):

@@ -79,7 +79,8 @@ class Writer:
     def natively(self, count):
         with zgp.Peer(self.disk.context, self.disk.node.endpoint, 20 * PATIENCE) as peer:
             for _ in range(count):
-                records = [[at + 1, "PUT", MAP, key.encode(), b"%d" % (self.acknowledged + 1)] for at, key in enumerate(self.keys)]
+                records = [[at + 1, "PUT", MAP, key.encode(), b"%d" % (self.acknowledged + 1)]
+                           for at, key in enumerate(self.keys)]
                 peer.send(zgp.body([self.acknowledged + 1, "TRANSACT", None, None, [[], records]]))
                 while self.acknowledged + 1 not in peer.replies:
                     if not peer.take(0.1) and not self.disk.node.alive:
@@ -108,7 +109,8 @@ class Writer:
         with zgp.Peer(self.disk.context, self.disk.node.endpoint, 20 * PATIENCE) as peer:
             def read():  # Keys stay locked until a resolver has ended the transactions that were interrupted
                 replies = peer.batch([("GET", MAP, key.encode()) for key in self.keys])
-                return all(reply.status in (zgp.OK, zgp.NOTFOUND) for reply in replies) and [int(reply.value or 0) for reply in replies]
+                is_unlocked = all(reply.status in (zgp.OK, zgp.NOTFOUND) for reply in replies)
+                return is_unlocked and [int(reply.value or 0) for reply in replies]
             found = wait("unlocked keys", read, 30)
         check(len(set(found)) == 1 and found[0] - self.acknowledged in (0, 1),
               "%s: found %r, and %d were acknowledged" % (self.form, found, self.acknowledged))
@@ -135,7 +137,8 @@ def whole_transactions():
         disk.begin()
         for _ in range(rounds(4)):
             #  Under load there is always a sync in progress, but a single writer leaves its steps unsynced for longer.
-            goals = [(writer, writer.acknowledged + 5) for writer in disk.dice.sample(writers, disk.dice.choice((1, len(writers))))]
+            active = disk.dice.sample(writers, disk.dice.choice((1, len(writers))))
+            goals = [(writer, writer.acknowledged + 5) for writer in active]
             threads = [threading.Thread(target=writer.write, args=(10**9,), daemon=True) for writer, _ in goals]
             for thread in threads:
                 thread.start()
