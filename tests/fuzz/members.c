@@ -262,7 +262,7 @@ s_start_storage (fuzz_member_t *member, bool returns)
     if (has_disk && !s_load (member))
         return false;
     storage_port_t port = {
-        member, s_send_data, s_stream, s_stream_room, s_moved, s_ask, s_journal, s_release
+        member, s_send_data, s_stream, s_stream_room, s_moved, s_ask, s_journal, .release = s_release
     };
     storage_join (member->storage, member->id, &member->lease, &port);
     return true;
