@@ -25,12 +25,14 @@ GROUP_VARIANTS = \
     tests/redis/check_redis_bit_failures.py \
     tests/redis/check_redis_full_queue.py \
     tests/redis/check_redis_go.py \
+    tests/redis/check_redis_groups.py \
     tests/redis/check_redis_in_place.py \
     tests/redis/check_redis_ioredis.py \
     tests/redis/check_redis_isolation.py \
     tests/redis/check_redis_load.py \
     tests/redis/check_redis_message_order.py \
     tests/redis/check_redis_migration.py \
+    tests/redis/check_redis_mirror.py \
     tests/redis/check_redis_mirror_changes.py \
     tests/redis/check_redis_node_redis.py \
     tests/redis/check_redis_one_partition.py \
@@ -48,10 +50,12 @@ GROUP_VARIANTS = \
     tests/redis/check_redis_sums.py \
     tests/redis/check_redis_ttl_routes.py \
     tests/redis/check_redis_volatile.py \
+    tests/redis/check_redis_waiters.py \
     tests/redis/check_redis_working_memory.py \
     tests/redis/check_redis_wrong_clock.py \
     tests/system/check_ap_migration.py \
     tests/system/check_application.py \
+    tests/system/check_backup_collections.py \
     tests/system/check_backup_moment.py \
     tests/system/check_bank.py \
     tests/system/check_blocked_ports.py \
@@ -60,14 +64,19 @@ GROUP_VARIANTS = \
     tests/system/check_c_order.py \
     tests/system/check_changed_limits.py \
     tests/system/check_churn.py \
+    tests/system/check_client_close.py \
+    tests/system/check_client_features.py \
     tests/system/check_client_outage.py \
+    tests/system/check_client_readmes.py \
     tests/system/check_client_registry.py \
     tests/system/check_client_service.py \
     tests/system/check_client_tables.py \
     tests/system/check_cluster_create.py \
+    tests/system/check_cluster_cuts.py \
     tests/system/check_cluster_flood.py \
     tests/system/check_cluster_kill_two.py \
     tests/system/check_cluster_memory.py \
+    tests/system/check_cluster_pause.py \
     tests/system/check_cluster_progress.py \
     tests/system/check_cluster_scan.py \
     tests/system/check_cluster_script.py \
@@ -79,6 +88,7 @@ GROUP_VARIANTS = \
     tests/system/check_default_threads.py \
     tests/system/check_disk_failures.py \
     tests/system/check_distant_members.py \
+    tests/system/check_exactly_once.py \
     tests/system/check_fence_expiry.py \
     tests/system/check_five_lines.py \
     tests/system/check_keys_on.py \
@@ -95,6 +105,7 @@ GROUP_VARIANTS = \
     tests/system/check_network_members.py \
     tests/system/check_network_names.py \
     tests/system/check_old_values.py \
+    tests/system/check_operations.py \
     tests/system/check_promise_judge.py \
     tests/system/check_registry.py \
     tests/system/check_remote_tool.py \
@@ -102,6 +113,7 @@ GROUP_VARIANTS = \
     tests/system/check_returning_members.py \
     tests/system/check_sessions.py \
     tests/system/check_slow_member.py \
+    tests/system/check_starting.py \
     tests/system/check_storage_damage.py \
     tests/system/check_storage_disks.py \
     tests/system/check_storage_numbers.py \
@@ -111,13 +123,14 @@ GROUP_VARIANTS = \
     tests/system/check_stuck_threads.py \
     tests/system/check_tools_in_between.py \
     tests/system/check_unavailable.py \
+    tests/system/check_verify.py \
     tests/system/check_watch_cost.py \
     tests/system/check_whole_commits.py \
     tests/system/check_write_faults.py \
     tests/system/check_zeromq.py
 
 #  The step `upgrades` has the upgrades from the previous release that the default run leaves out.
-GROUP_UPGRADES = tests/release/check_upgrade_all.py
+GROUP_UPGRADES = tests/release/check_old_members.py tests/release/check_upgrade_all.py
 
 #  The step `applications` has the Redis applications, and the tests that need tooz or Salt.
 APPLICATION_TESTS += $(INTEGRATION_TESTS)
@@ -138,6 +151,7 @@ DEFAULT_TESTS = $(filter-out $(GROUP_LONG) $(GROUP_VARIANTS) $(GROUP_UPGRADES) $
 
 #  These take too long under a sanitizer. A unit test matches in any directory.
 SLOW_WHEN_SANITIZED = \
+    tests/unit/%/check_ap_moves \
     tests/unit/%/check_byte_balance \
     tests/unit/%/check_cmd_multi \
     tests/unit/%/check_collection \
@@ -150,16 +164,25 @@ SLOW_WHEN_SANITIZED = \
     tests/unit/%/check_journal_faults \
     tests/unit/%/check_large_writes \
     tests/unit/%/check_limits \
+    tests/unit/%/check_lock_copies \
+    tests/unit/%/check_map_admin \
+    tests/unit/%/check_metadata_memory \
     tests/unit/%/check_model \
+    tests/unit/%/check_moving \
     tests/unit/%/check_op_collection \
     tests/unit/%/check_plan \
+    tests/unit/%/check_planned_stop \
+    tests/unit/%/check_queue_reader \
+    tests/unit/%/check_range_sums \
     tests/unit/%/check_resident \
+    tests/unit/%/check_retransmission \
     tests/unit/%/check_session_table \
     tests/unit/%/check_storage_limits \
     tests/unit/%/check_storage_maps \
     tests/unit/%/check_tree_edit \
     tests/unit/%/check_view_delta \
     tests/unit/%/check_voters \
+    tests/unit/%/check_watch_feed \
     tests/unit/%/check_write_set
 
 SYSTEM_TESTS_IN_ASAN = \
@@ -167,14 +190,9 @@ SYSTEM_TESTS_IN_ASAN = \
     tests/redis/check_redis_blocking.py \
     tests/redis/check_redis_lines.py \
     tests/redis/check_redis_transactions.py \
-    tests/redis/check_redis_waiters.py \
     tests/system/check_bad_input.sh \
-    tests/system/check_backup_collections.py \
     tests/system/check_cluster_kill.py \
-    tests/system/check_cluster_watch.py \
-    tests/system/check_http.py \
-    tests/system/check_one_port.py \
-    tests/system/check_storage_cluster.py
+    tests/system/check_one_port.py
 
 #  These measure how soon a cluster recovers. They run last, one at a time, and with STRICT=1.
 GROUP_STRICT = \

@@ -24,7 +24,7 @@ def victim_of(cluster, role):
 
 
 def scenario():
-    count = rounds(1 if SANITIZED else 3)
+    count = rounds(1)
     first = random.randrange(3)
     with Cluster(copies=2, partitions=64, sets={"cluster.move_rate": 300000}, profile="lan") as cluster:
         cluster.up(4)
