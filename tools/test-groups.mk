@@ -65,7 +65,6 @@ GROUP_VARIANTS = \
     tests/system/check_changed_limits.py \
     tests/system/check_churn.py \
     tests/system/check_client_close.py \
-    tests/system/check_client_features.py \
     tests/system/check_client_outage.py \
     tests/system/check_client_readmes.py \
     tests/system/check_client_registry.py \

@@ -390,7 +390,7 @@ TEST_LOOP (an_embedded_member_asks_the_voters_but_a_standalone_node_does_not, 0,
         uint64_t before = s_stat_at (client, "read_questions") + s_stat_at (client, "forwarded");
         s_read_missing (client, number, _i);
         ck_assert_uint_gt (s_stat_at (client, "read_questions") + s_stat_at (client, "forwarded"), before);
-        usleep (20000);
+        poll (nullptr, 0, 20);
     }
     zgrid_client_destroy (&client);
     zgrid_node_destroy (&s_other);

@@ -261,9 +261,14 @@ s_start_storage (fuzz_member_t *member, bool returns)
     assert (member->storage);
     if (has_disk && !s_load (member))
         return false;
-    storage_port_t port = {
-        member, s_send_data, s_stream, s_stream_room, s_moved, s_ask, s_journal, .release = s_release
-    };
+    storage_port_t port = { .arg = member,
+                            .send = s_send_data,
+                            .stream = s_stream,
+                            .stream_room = s_stream_room,
+                            .moved = s_moved,
+                            .ask = s_ask,
+                            .journal = s_journal,
+                            .release = s_release };
     storage_join (member->storage, member->id, &member->lease, &port);
     return true;
 }
