@@ -73,7 +73,7 @@ def send(wire, *commands):
     return [plain(wire.reply()) for _ in commands]
 
 
-def merged_commands_stay_separate(grid):
+def merged_commands_stay_separate(grid, has_one_partition):
     with Wire(grid.address) as wire:
         wire.value("FLUSHALL")
         before = stat(wire, b"cmdstat_set")
@@ -85,7 +85,10 @@ def merged_commands_stay_separate(grid):
               "an error did not stay with its command: %r" % replies)
         check(stat(wire, b"cmdstat_set") == before + 2, "merged commands are miscounted")
         replies = send(wire, ("MULTI",), ("FLUSHDB",), ("SET", "a", "y"), ("EXEC",), ("GET", "a"))
-        check(replies[3].startswith("EXECABORT") and replies[4] == b"x", "a flush was not refused: %r" % replies)
+        if has_one_partition:
+            check(isinstance(replies[3], list) and replies[4] == b"y", "a flush was refused: %r" % replies)
+        else:
+            check(replies[3].startswith("EXECABORT") and replies[4] == b"x", "a flush was not refused: %r" % replies)
 
 
 def merged_reads_are_tracked(grid):
@@ -140,7 +143,7 @@ def scenario():
         with servers.Grid(shared=True, **settings) as grid:
             total_order(grid.up(3), 100)
             atomic_commands(grid)
-            merged_commands_stay_separate(grid)
+            merged_commands_stay_separate(grid, "partitions" in settings)
             merged_reads_are_tracked(grid)
             default_ttls_apply_at_once(grid)
     a_lost_partition_fails_only_later_writes()

@@ -96,8 +96,8 @@ def subscriptions():
         listener, client = log_in(site, node), log_in_resp3(site, node)
         churn_natively(site, node)
         silent.kill()
-        #  The crash would count as a gap for an earlier subscription.
-        wait("the member is suspected", lambda: any(one["status"] == "SUSPECT" for one in node.state()["members"]), 30)
+        #  The crash would count as a gap for a subscription that was made before the failover.
+        wait("the failover", lambda: all(row[2] != silent.name for row in node.state()["table"]), 30)
         listener.call(b"SUBSCRIBE", b"news", lines=6)
         sizes = []
         for prefix in (b"", b"P") * 40:
